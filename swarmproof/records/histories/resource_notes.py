@@ -15,7 +15,10 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
     partial   {"path", "method", "fields", "form"}: an update that may replace its object omits these fields; it lasts
               as long as its request. "form" is a digest of the method, the query and the names of the members
     links     {"mentions": [Mention]}: the objects that a request concerns; it lasts as long as the request
-    seen      {"kind", "cause", "path", "is_absent", "changed"}: how reads of one differed before and after the request
+    seen      {"kind", "cause", "path", "is_absent", "changed", "states": {place: digest}}: how reads of one differed
+              before and after the request
+    states    {"path", "states": [digest], "live", "deleted"}: in the final read, the members that a deletion changes
+              were not all as in a new object; with the numbers of those that were, and of those as in a deleted one
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
@@ -38,10 +41,14 @@ SKIP: Final = "skip"
 PARTIAL: Final = "partial"
 LINKS: Final = "links"
 SEEN: Final = "seen"
+STATES: Final = "states"
 RACE: Final = "race"
 LIST: Final = "list"
 LEFT: Final = "left"
 CLEANED: Final = "cleaned"
+
+#: In a read during the load, a place with this suffix has the unique text that was found within its value.
+UNWRAPPED: Final = "..text"
 
 #: What a skip concerns: some or all fields of an object, the object, all objects under a path, or any object.
 FIELDS: Final = "fields"

@@ -27,12 +27,13 @@ from swarmproof.records.run.read_protocol import skip_clean_up_file
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
-from swarmproof.workloads.mixed_load.objects import OUR_TEXT
 from swarmproof.workloads.resources.api import Api, Exchange
+from swarmproof.workloads.resources.documents import texts_in
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.final_steps import ResourceProofs, ResourceRaces, ResourceStep
-from swarmproof.workloads.resources.proof import ResourceProof
+from swarmproof.workloads.resources.proof import DELETE, ResourceProof
 from swarmproof.workloads.resources.routes import Matcher, Routes, key_of
+from swarmproof.workloads.resources.tombstones import Change
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -205,7 +206,7 @@ class _Remover:
         if not routes.can_delete:
             return "it has no DELETE"
         copied_text = auditor.copies.get(path, "") if auditor else ""
-        if not (OUR_TEXT.search(read.text) and copied_text in read.text):
+        if not (texts := texts_in(read.document or read.text)) or (copied_text and copied_text not in texts):
             return "it shows no text of this test, and may be another object"
         values = routes.shown_ids(read.document) | Matcher(routes).placeholders(path)
         if lacking := [placeholder for placeholder in routes.delete.names if placeholder not in values]:
@@ -213,7 +214,13 @@ class _Remover:
         if not (reply := self._send(routes.delete.request(values))).ok:
             return str(reply)
         again = self._send(routes.get(path))
-        return f"it is still there, although {reply}" if again.ok and again.document == read.document else ""
+        is_marked = DELETE not in proof.operations and Change.between(read.document, again.document).flags
+        is_there = (
+            again.ok
+            and texts <= texts_in(again.document or again.text)
+            and not (is_marked or proof.shows_absence(again))
+        )
+        return f"it is still there, although {reply}" if is_there else ""
 
     def _send(self, request: Request) -> Exchange:
         reply = self._api.exchange(request)

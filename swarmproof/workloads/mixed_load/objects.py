@@ -1,7 +1,6 @@
 """The requests to one resource of a mixed load."""
 
 import itertools
-import re
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -18,19 +17,18 @@ from swarmproof.records.plain_text import printable
 from swarmproof.records.recorder import recorder
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES
-from swarmproof.workloads.resources.documents import MISSING, members, token, value_at
+from swarmproof.workloads.resources.documents import MISSING, members, texts_in, token, value_at
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.listing import new_ids
+from swarmproof.workloads.resources.logins import mail
 from swarmproof.workloads.resources.routes import Routes
 from swarmproof.workloads.resources.templates import Placeholder, fill, parts_of
 
 _TIMEOUT_S: Final = 30
 #: A process keeps so many outdated objects of a resource. Without a limit, stale reads would end all deletions.
 _MAX_OUTDATED: Final = 3
-#: Ids may be reused, so an object is changed only after a read has shown such a text.
-OUR_TEXT: Final = re.compile(r"\bsp[0-9a-f]{10}\b", re.IGNORECASE)
 
 
 class _NoParent(RescheduleTask):
@@ -159,7 +157,7 @@ class Objects:
                 self._was_blocked = True
                 self._note(notes.BLOCKED, request=redact(error.request), status=error.status)
             raise
-        inherited = _texts_in(values)
+        inherited = texts_in(values)
         if routes.chosen:
             values[routes.chosen] = token()
         body = fill(self.body, values)
@@ -186,15 +184,16 @@ class Objects:
         self.existing[path := routes.item_path(values)] = self.name
         edits = Edits(values, body)
         edits.include(self.fields)
-        return Created(path, values, edits, reply.document, _texts_in([body, values]) - inherited, time.monotonic())
+        return Created(path, values, edits, reply.document, texts_in([body, values]) - inherited, time.monotonic())
 
     def read(self, client: Any, one: Created) -> bool | None:
         """Return whether the path still leads to this object; None if the read failed."""
         read = self._send(client, self.routes.read, self.routes.get(one.path), sought=one)
         if read.ok:
             one.edits.shown, one.seen_s = read.document, time.monotonic()
-            shown = _texts_in(read.text)
-            return bool(shown & one.texts if one.texts else shown)
+            shown = texts_in(read.document or read.text)
+            is_ours = bool(shown & one.texts if one.texts else shown)
+            return is_ours and not mail().is_tombstone(self.name, read.document)
         return False if read.status in ABSENT else None
 
     def update(self, client: Any, one: Created, *, is_last: bool = False) -> dict[Field, Any]:
@@ -207,7 +206,7 @@ class Objects:
         }
         changes = {field: field.after(current.get(field)) if field.values else token() for field in fields}
         if one.texts:
-            one.texts.update(_texts_in(changes))
+            one.texts.update(texts_in(changes))
         if not self._send(client, update, one.edits.request(update, changes)).ok:
             return {}
         current.update(changes)
@@ -259,11 +258,7 @@ class Objects:
 
 def _lacks(document: Any, field: Field, value: Any) -> bool:
     """Users do not know the place that the proof has learned for a field."""
-    if not field.values:
-        return value not in _texts_in(document)
     shown = [found for path, found in members(document) if field.may_be_at(path)]
+    if not field.values:
+        return value not in texts_in(shown or document)
     return bool(shown) and value not in shown
-
-
-def _texts_in(document: Any) -> set[str]:
-    return {text.lower() for part in parts_of(document) for text in OUR_TEXT.findall(str(part))}

@@ -29,7 +29,7 @@ from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import new_id, token, value_at, with_new_tokens, with_value
 from swarmproof.workloads.resources.listing import listed_ids
-from swarmproof.workloads.resources.logins import Login
+from swarmproof.workloads.resources.logins import Login, mail
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import DELETE, ResourceProof, prove_resource
 from swarmproof.workloads.resources.routes import Matcher, key_of
@@ -102,8 +102,14 @@ class Auditor:
         elif "unlisted" in values:
             if len(self._unlisted) < _MAX_UNLISTED:
                 self._unlisted.append((ref, values["scope"], json.loads(values["unlisted"])))
-        elif len(self._examples) < _MAX_PROOFS:
-            self._examples.append((ref, values["scope"], json.loads(values["body"])))
+        else:
+            self._announce()  # its worker may have joined after the proof
+            if len(self._examples) < _MAX_PROOFS:
+                self._examples.append((ref, values["scope"], json.loads(values["body"])))
+
+    def _announce(self) -> None:
+        if self.proof is not None and any(self.proof.tombstone):
+            mail().announce(self.name, self.proof.tombstone)
 
     def _logins_of(self, ref: str) -> list[Login]:
         """Return the login of that create, and then its user's latest one, in case it was renewed."""
@@ -241,6 +247,10 @@ class Auditor:
                     proof = prove_resource(objects, declared.fields, is_repeatable=True)
             except Exception as error:  # from the script's functions
                 proof = ResourceProof(problem_of(error))
+        statuses = [proof.update_statuses[name] for name in proof.fields]
+        statuses += [proof.delete_status] if proof.delete_status and DELETE in proof.operations else []
+        if wrong := [status for status in statuses if status < 300 and status in declared.ledger.refused]:
+            proof.failure = Message(f"a request that got {wrong[0]} took effect", "remove that status from refused=")
         if proof.failure is None:
             self._accept(proof)
             return
@@ -266,6 +276,7 @@ class Auditor:
 
     def _accept(self, proof: ResourceProof) -> None:
         self.proof = proof
+        self._announce()
         self.note(notes.PROOF, **asdict(proof) | {"failure": ""})  # the stored format has a text there
         LedgerLog(self.log, self.name).proof(self.declared.routes.item)
         fields = f" of {', '.join(proof.fields)}" if proof.fields else ""
@@ -314,6 +325,7 @@ class Auditor:
             if self.proof.shows_object(read):
                 self._can_read.add((login, creator))
                 self.present[key] = None
+                self._note_states(key, read)
                 return {field.name: self.proof.value(read, field.name) for field in self.declared.fields}
             login.hide_secrets()
             if not self.proof.shows_absence(read):
@@ -328,6 +340,14 @@ class Auditor:
             return None
         self._given_login = None
         raise ReadError(errors[0].sentence, next_step=errors[0].next_step)
+
+    def _note_states(self, key: str, read: Exchange) -> None:
+        """Record an object that looks neither new nor deleted. The judge knows which it should be."""
+        assert self.proof is not None
+        states = self.proof.tombstone.states_in(read.document)
+        live, deleted = self.proof.tombstone.count_states(states)
+        if live < len(states):
+            self.note(notes.STATES, path=key, states=states, live=live, deleted=deleted)
 
     def _get(self, login: Login, key: str) -> Exchange:
         api = self._apis.pop(login) if login in self._apis else login.api()

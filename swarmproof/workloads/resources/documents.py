@@ -6,13 +6,14 @@ import re
 import secrets
 import uuid
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 from swarmproof.core.json_members import MAX_DEPTH, leaves
 
 MISSING: Final[Any] = object()
 _TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
+_TOKEN_AS_WORD: Final = re.compile(rf"(?<![a-z0-9]){_TOKEN.pattern}(?![a-z0-9])", re.IGNORECASE | re.ASCII)
 
 
 def token() -> str:
@@ -67,14 +68,6 @@ def with_value(document: Any, path: str, value: Any) -> dict[str, Any]:
     return result
 
 
-def marker(before: Any, after: Any) -> dict[str, Any]:
-    """Return the flags that a soft delete has switched and the members that it has set, with their former values."""
-    old = dict(members(before))
-    new = {path: value for path, value in members(after) if not is_object(value)}
-    changed = {path: old.get(path) for path, value in new.items() if old.get(path) != value}
-    return {path: value for path, value in changed.items() if value is None or isinstance(value, bool)}
-
-
 def trait_of(member: str, value: Any) -> str:
     """Return a text that is the same for equal members. It has only 8 bits of the value, which may be a secret."""
     return f"{member}={zlib.crc32(ascii(value).encode()) & 0xFF}"
@@ -100,6 +93,37 @@ def new_id(like: Any) -> Any:
 
 def is_token(value: Any) -> bool:
     return isinstance(value, str) and bool(_TOKEN.fullmatch(value))
+
+
+def texts_in(document: Any) -> set[str]:
+    """Return the tokens that any of its values has as a whole word, in any case."""
+    found, pending = set[str](), [document]
+    while pending:
+        if isinstance(part := pending.pop(), str):
+            found.update(map(str.lower, _TOKEN_AS_WORD.findall(part)))
+        elif isinstance(part, dict | list | tuple):
+            pending += part.values() if isinstance(part, dict) else part
+    return found
+
+
+def unwrapped(shown: Any) -> Any:
+    """Return the token in a text such as `<p>token</p>`. Anything without exactly one is returned as it is."""
+    found = texts_in(shown) if isinstance(shown, str) else set()
+    return found.pop() if len(found) == 1 else shown
+
+
+def texts_shown(sent: Any, shown: Iterable[tuple[str, Any]]) -> set[str]:
+    """Return the tokens by which these members identify their object as that of a request with this body.
+
+    A wrapped one counts only under the name with which it was sent, since other objects may mention it.
+    """
+    names = {value: name_of(path) for path, value in members(sent) if is_token(value)}
+    return {
+        text
+        for path, value in shown
+        if is_token(text := unwrapped(value))
+        and (value.lower() == text or names.get(text) in map(name_of, path.split(".")[-2:]))
+    }
 
 
 def with_new_tokens(document: Any) -> Any:

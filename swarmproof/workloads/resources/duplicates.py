@@ -64,7 +64,8 @@ def _digest(text: str) -> str:
 
 def _search(auditor: Auditor) -> tuple[list[_Stranger], dict[str, Any]]:
     """Return those objects, and the other values of the list's note."""
-    assert auditor.proof is not None
+    proof = auditor.proof
+    assert proof is not None
     routes, matcher, problem = auditor.declared.routes, Matcher(auditor.declared.routes), ""
     placeholders = {key: matcher.placeholders(quote(key)) for key in auditor.refs}
     ids = {key: found.get(routes.names[-1], "") for key, found in placeholders.items()}
@@ -75,7 +76,7 @@ def _search(auditor: Auditor) -> tuple[list[_Stranger], dict[str, Any]]:
             if (found := row_id(routes, row)) is None:
                 raise BrokenReader(f"list= must give objects that have their {routes.row_ids[0]}")
             listed.add(name := key_of(str(found)))
-            values = {field: row_member(row, place) for field, place in auditor.proof.places.items()}
+            values = {field: proof.as_sent(field, row_member(row, place)) for field, place in proof.places.items()}
             if texts := {field: value for field, value in values.items() if is_token(value)}:
                 comparable.add(name)
                 if name not in known and len(strangers) < _MAX_STRANGERS:

@@ -71,6 +71,7 @@ class Endpoint:
 
     For an update, `body` is what it sends besides the fields, and `replaces` says whether it must send all fields, as
     a PUT does by default. For a list, `rows` is the dotted path of its objects, and `pages` leads to further ones.
+    `json_patch` says that a PATCH is a JSON Patch although `media_type` is another type of JSON.
     Raises TypeError or ValueError.
     """
 
@@ -83,6 +84,7 @@ class Endpoint:
     replaces: bool | None = None
     rows: str = ""
     pages: Pages | None = None
+    json_patch: bool = False
 
     def __post_init__(self) -> None:
         if not isinstance(self.route, str) or self.method not in _METHODS or not is_template(self.path or "/"):
@@ -93,6 +95,11 @@ class Endpoint:
             ("headers", _has_names(self.headers), "a dict"),
             ("body", self.body is None or _has_names(self.body), "a dict"),
             ("replaces", isinstance(self.replaces, bool | None), "True or False"),
+            (
+                "json_patch",
+                self.json_patch is False or (self.json_patch is True and self.method == "PATCH" and not self.is_form),
+                "False, or True for a PATCH with a type of JSON",
+            ),
             ("rows", isinstance(self.rows, str), "a dotted path"),
             ("pages", isinstance(self.pages, Pages | None), 'such as Pages("page")'),
         ):
@@ -134,7 +141,7 @@ class Endpoint:
     @property
     def is_json_patch(self) -> bool:
         """Some frameworks also offer that type for the plain objects of a POST or PUT."""
-        return self.method == "PATCH" and media.essence(self.media_type) == media.JSON_PATCH
+        return self.method == "PATCH" and (self.json_patch or media.essence(self.media_type) == media.JSON_PATCH)
 
     def at(self, path: str) -> "Endpoint":
         """Return a copy with that path."""

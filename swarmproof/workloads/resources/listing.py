@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from swarmproof.core.json_members import leaves
 from swarmproof.workloads.resources.api import Exchange, Unproved
-from swarmproof.workloads.resources.documents import is_token, members, name_of, value_at
+from swarmproof.workloads.resources.documents import is_token, members, name_of, texts_shown, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
 from swarmproof.workloads.resources.ids import is_id
 from swarmproof.workloads.resources.routes import Routes
@@ -103,9 +103,9 @@ def find_row(send: Send, routes: Routes, values: Mapping[str, Any], created: Any
     texts = [(name_of(path), text) for path, text in leaves(created) if is_token(text) and text not in values.values()]
     try:
         for row in rows_of(send, routes, values, _MAX_SEARCHED_PAGES) if texts else ():
-            shown = [(name_of(path), value) for path, value in members(row)]
-            found = [text for _, text in texts if any(text == value for _, value in shown)]
-            if found and all(text in found or name not in dict(shown) for name, text in texts):
+            found = texts_shown(created, members(row)).intersection(text for _, text in texts)
+            names = {name_of(path) for path, _ in members(row)} if found else ()
+            if found and all(text in found or name not in names for name, text in texts):
                 return row
     except Unproved:
         pass

@@ -20,6 +20,7 @@ from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
+from swarmproof.workloads.resources.tombstones import Tombstone
 from swarmproof.workloads.resources.turns import TURNS
 
 _MESSAGE: Final = "swarmproof-resource"
@@ -109,18 +110,34 @@ class OwnSession(requests.Session):
 
 
 class Mail:
-    """Carries what a process with users has learned to the process that reads."""
+    """Carries what a process with users has learned to the process that reads, and its tombstones back."""
 
     def __init__(self) -> None:
         #: By the name of the resource.
         self.receivers: dict[str, Callable[[dict[str, Any]], None]] = {}
+        self._tombstones: dict[str, Tombstone] = {}
         self._runner: Any = None
+        events.test_start.add_listener(lambda **_: self._tombstones.clear())
         events.init.add_listener(self._on_init)
 
     def _on_init(self, environment: Any, **_: Any) -> None:
         self._runner = environment.runner
         if isinstance(self._runner, MasterRunner):
             self._runner.register_message(_MESSAGE, lambda msg, **_: self._deliver(msg.data))
+        elif isinstance(self._runner, WorkerRunner):
+            self._runner.register_message(
+                _MESSAGE, lambda msg, **_: self.announce(msg.data[0], Tombstone(*msg.data[1:]))
+            )
+
+    def announce(self, resource: str, tombstone: Tombstone) -> None:
+        """Let all users recognize the deleted objects of a resource."""
+        self._tombstones[resource] = tombstone
+        if isinstance(self._runner, MasterRunner):
+            self._runner.send_message(_MESSAGE, [resource, *tombstone])
+
+    def is_tombstone(self, resource: str, document: Any) -> bool:
+        """Return False until the resource is proved."""
+        return resource in self._tombstones and self._tombstones[resource].matches(document)
 
     def send(self, resource: str, **values: Any) -> None:
         if isinstance(self._runner, WorkerRunner):

@@ -7,8 +7,18 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
+from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 from swarmproof.workloads.resources.api import Api, Exchange, Unproved
-from swarmproof.workloads.resources.documents import MISSING, is_object, is_token, members, token, value_at
+from swarmproof.workloads.resources.documents import (
+    MISSING,
+    is_object,
+    is_token,
+    members,
+    texts_shown,
+    token,
+    unwrapped,
+    value_at,
+)
 from swarmproof.workloads.resources.edits import Edits
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.ids import Origin
@@ -24,6 +34,7 @@ RETRY_PAUSES_S: Final = (0.1, 0.4)
 _BUSY: Final = (429, 503)
 _FAILING: Final = (500, 502, 504)
 _NEEDS_ETAG: Final = (412, 428)
+NEEDS_DEADLINE: Final = 'the work is asynchronous, which needs a deadline such as within="30s"'
 
 
 @dataclass
@@ -77,6 +88,10 @@ class Objects:
             self.unanswered = reply
         return reply
 
+    def is_pending(self, reply: Exchange) -> bool:
+        """Return whether a reply only promises the work, without a deadline for it."""
+        return not is_acknowledgement(reply.status, trusts_202=bool(self._within_s))
+
     def create(self) -> Object:
         """Create an object and read it. Raises Unproved."""
         self.is_creating = True
@@ -92,8 +107,8 @@ class Objects:
         self.texts.update(filter(is_token, parts_of(reply.sent)))
         if not reply.ok:
             raise Unproved("", reply)
-        if reply.status == 202 and not self._within_s:
-            raise Unproved('the work is asynchronous, which needs a deadline such as within="30s"', reply)
+        if self.is_pending(reply):
+            raise Unproved(NEEDS_DEADLINE, reply)
         if (ids := self.identify(values, reply)) is None:
             what = "the list does not show the new object with its" if routes.needs_list else "the response has no"
             names = " and ".join(source.name for source in routes.ids.values())
@@ -120,17 +135,21 @@ class Objects:
         texts = [part for part in parts_of(reply.sent) if isinstance(part, str)]
         if any(source.origin in (Origin.HEADER, Origin.LIST) for source in self.routes.ids.values()):
             unique = [text for text in texts if is_token(text) and text not in self._scope.values()]
-            return any(part in (unique or texts) for part in parts_of(document))
-        echoed = [(path, text) for path, text in members(reply.document) if text in texts]
-        echoed = [(path, text) for path, text in echoed if is_token(text) or value_at(reply.sent, path) == text]
-        return all(value_at(document, path) in (text, MISSING) for path, text in echoed)
+            shown = *parts_of(document), *texts_shown(reply.sent, members(document))
+            return any(part in (unique or texts) for part in shown)
+        echoed = [(path, text) for path, text in members(reply.document) if text in texts or unwrapped(text) in texts]
+        return all(
+            unwrapped(value_at(document, path)) in (unwrapped(text), MISSING)
+            for path, text in echoed
+            if texts_shown(reply.sent, [(path, text)]) or value_at(reply.sent, path) == text
+        )
 
     def follow_move(self, subject: Object, update: Exchange, value: Any, read: Exchange) -> None:
         """Find an object that `read` has missed after an update sent that value. Raises Unproved."""
         routes = self.routes
         values = subject.values | {routes.names[-1]: value} | routes.shown_ids(update.document)
         moved = self.get(routes.item_path(values))
-        if moved.status != 200 or value not in parts_of(moved.document):
+        if moved.status != 200 or value not in map(unwrapped, parts_of(moved.document)):
             raise Unproved("an object cannot be read after its update", read)
         self.alive[self.alive.index(subject.path)] = moved.path
         subject.values.update(values)

@@ -2,7 +2,8 @@
 
 A value may also come back in an echo of the request or in a revision history, while the field has lost it. So a
 field's place is chosen by its name and by where the object is, and only then compared. The value alone decides only if
-the object has no member of that name.
+the object has no member of that name. A text may be wrapped, as in `<p>text</p>`, only in a member that has the
+field's name or was declared: any other may be a slug or a log.
 """
 
 from collections.abc import Iterable, Sequence
@@ -10,7 +11,7 @@ from itertools import takewhile
 from typing import Any
 
 from swarmproof.core.json_members import leaves
-from swarmproof.workloads.resources.documents import MISSING, is_token, members, name_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, is_token, members, name_of, texts_in, unwrapped, value_at
 from swarmproof.workloads.resources.fields import Field
 
 
@@ -20,10 +21,12 @@ class Places:
     def __init__(self, created: Any, first: Any, id_paths: Sequence[str] = ()) -> None:
         #: By field, the place that has shown its update.
         self.learned: dict[str, str] = {}
+        #: The fields whose place has shown their text within a longer one, or in another case.
+        self.wrapped: set[str] = set()
         self._created, self._first = created, first
         self._id = next((path.split(".")[:-1] for path in id_paths if value_at(first, path) is not MISSING), [])
         #: The prefixes under which reads have the object itself, such as "data.attributes.".
-        self._homes = _outermost(_homes(created, first)) or ["".join(f"{step}." for step in self._id)]
+        self._homes = _outermost(_homes(created, first, id_paths)) or ["".join(f"{step}." for step in self._id)]
 
     def expected(self, field: Field, document: Any) -> str:
         """Return the place of the field, whatever value it has; "" if there is none, or several."""
@@ -40,10 +43,10 @@ class Places:
 
     def value(self, field: Field, document: Any) -> Any:
         place = self.expected(field, document)
-        return value_at(document, place) if place else MISSING
+        return unwrapped(value_at(document, place)) if place else MISSING
 
     def learn(self, field: Field, document: Any, value: Any) -> bool:
-        """Return whether the field has that value. From then on, its place is fixed."""
+        """Return whether the field has that value, as it is or wrapped. From then on, its place is fixed."""
         place = self.expected(field, document)
         if not place and not any(
             field.may_be_at(path) and self._is_at_home(field, path) for path, _ in members(document)
@@ -51,10 +54,25 @@ class Places:
             place = self._showing(field, document, value)
         elif not field.read and is_token(value):  # a text may be shown in several forms, as in title.raw
             place = next((f"{place}.{inner}" for inner in places_of(value, value_at(document, place))), place)
-        if not place or value_at(document, place) != value:
+        if not place:
             return False
+        if value_at(document, place) != value:
+            if not (place := self._wrapping(field, document, place, value)):
+                return False
+            self.wrapped.add(field.name)
         self.learned[field.name] = place
         return True
+
+    def _wrapping(self, field: Field, document: Any, place: str, value: Any) -> str:
+        """Return the place, or its only member, that has this text and no other; otherwise ""."""
+        if field.name in self.learned:
+            may_wrap = field.name in self.wrapped
+        else:
+            may_wrap = bool(field.read) or (field.may_be_at(place) and self._is_at_home(field, place))
+        shown = value_at(document, place)
+        if not (may_wrap and is_token(value) and texts_in(shown) == {value}):
+            return ""
+        return _only(wrappers_of(value, {place: shown})) if isinstance(shown, str) or not field.read else ""
 
     def _showing(self, field: Field, document: Any, value: Any) -> str:
         return _only(path for path in places_of(value, document) if self._is_at_home(field, path))
@@ -79,14 +97,22 @@ def places_of(value: Any, document: Any) -> list[str]:
     return [path for path, shown in members(document) if shown == value] if is_token(value) else []
 
 
-def _homes(created: Any, document: Any) -> list[str]:
+def wrappers_of(value: Any, document: Any) -> list[str]:
+    """Return the members that have this unique text, as it is or wrapped."""
+    return [path for path, shown in members(document) if unwrapped(shown) == value] if is_token(value) else []
+
+
+def _homes(created: Any, document: Any, id_paths: Sequence[str]) -> list[str]:
     named, renamed = [], []
+    ids = [path for path, _ in members(document) if (path in id_paths if id_paths else name_of(path) == "id")]
+    inside = min(map(_parent, ids), key=len, default="")  # the message of an envelope may quote a text
     for sent, value in leaves(created):
-        for path in (path for path, shown in members(document) if isinstance(value, str) and value and shown == value):
+        exact = [path for path, shown in members(document) if isinstance(value, str) and value and shown == value]
+        for path in {*exact, *(path for path in wrappers_of(value, document) if path.startswith(inside))}:
             member = path if _shared_ending(sent, path) else path.rpartition(".")[0]
             if shared := _shared_ending(sent, member):
                 named.append("".join(f"{step}." for step in member.split(".")[:-shared]))
-            elif is_token(value):
+            elif is_token(value) and path in exact:
                 renamed.append(_parent(path))
     return named + [home for home in renamed if not named or any(other.startswith(home) for other in named)]
 

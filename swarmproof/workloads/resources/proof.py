@@ -15,10 +15,20 @@ from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.workloads.resources.api import ABSENT, Exchange, Transcript, Unproved
-from swarmproof.workloads.resources.documents import MISSING, is_empty, is_object, is_token, marker, members, value_at
+from swarmproof.workloads.resources.documents import (
+    MISSING,
+    is_empty,
+    is_object,
+    is_token,
+    members,
+    texts_in,
+    unwrapped,
+    value_at,
+)
 from swarmproof.workloads.resources.fields import Field, as_fields
-from swarmproof.workloads.resources.own_objects import RETRY_PAUSES_S, Object, Objects
-from swarmproof.workloads.resources.places import Places, places_of
+from swarmproof.workloads.resources.own_objects import NEEDS_DEADLINE, RETRY_PAUSES_S, Object, Objects
+from swarmproof.workloads.resources.places import Places, places_of, wrappers_of
+from swarmproof.workloads.resources.tombstones import Change, Tombstone, common_marks
 from swarmproof.workloads.resources.vetting import Vetting
 
 CREATE: Final = "create"
@@ -61,6 +71,8 @@ class ResourceProof:
     #: By field, its dotted path in a read; and for one that a read may omit, the value that this stands for.
     places: dict[str, str] = field(default_factory=dict)
     omitted: dict[str, Any] = field(default_factory=dict)
+    #: The fields whose text a read shows within a longer one, or in another case.
+    wrapped: list[str] = field(default_factory=list)
     #: The fields of which an update succeeded without moving the object, whether or not they were dropped.
     accepted: list[str] = field(default_factory=list)
     #: The dropped fields whose update succeeded without effect, and those whose update moved the object.
@@ -74,12 +86,13 @@ class ResourceProof:
     unreliable: list[str] = field(default_factory=list)
     #: The kept fields that a create was given and did not store as given.
     ignored_by_create: list[str] = field(default_factory=list)
-    #: The status of reading a deleted object. With 200, `deleted_marker` has the flags and times that a deletion
-    #: sets, with their values in an object that is not deleted.
+    #: The statuses of a DELETE, and of reading a deleted object.
+    delete_status: int | None = None
     absent_status: int | None = None
-    deleted_marker: dict[str, Any] = field(default_factory=dict)
-    #: Such a read gets 200 and an empty list or envelope.
+    #: The parts of `tombstone`, as they are stored.
     absent_is_empty: bool = False
+    deleted_marker: dict[str, Any] = field(default_factory=dict)
+    deleted_states: dict[str, Sequence[str]] = field(default_factory=dict)
     reuses_ids: bool = False
     #: A DELETE of a missing object is refused, so one that succeeds shows that its object still existed.
     delete_needs_object: bool = False
@@ -92,14 +105,15 @@ class ResourceProof:
     def ok(self) -> bool:
         return not self.failure
 
+    @property
+    def tombstone(self) -> Tombstone:
+        return Tombstone(self.absent_is_empty, self.deleted_marker, self.deleted_states)
+
     def shows_absence(self, read: Exchange) -> bool:
         """Return whether a read says that there is no such object. Believe it only if a control object is readable."""
-        if self.absent_is_empty and read.status == 200:
-            return read.document is not None and is_empty(read.document)
-        if self.deleted_marker and read.status == 200:
-            shown = dict(members(read.document))
-            return all(shown.get(path) != alive for path, alive in self.deleted_marker.items())
-        return read.status in (404, 410) or 200 != read.status == self.absent_status
+        if read.status == 200:
+            return self.tombstone.matches(read.document)
+        return read.status in (404, 410, self.absent_status)
 
     def shows_object(self, read: Exchange) -> bool:
         return read.status == 200 and is_object(read.document) and not self.shows_absence(read)
@@ -107,7 +121,11 @@ class ResourceProof:
     def value(self, read: Exchange, name: str) -> Any:
         """Return what a read shows for a field."""
         shown = value_at(read.document, self.places.get(name, name))
-        return self.omitted.get(name) if shown is MISSING else shown
+        return self.omitted.get(name) if shown is MISSING else self.as_sent(name, shown)
+
+    def as_sent(self, name: str, shown: Any) -> Any:
+        """Return the value that the content of a field's place stands for."""
+        return unwrapped(shown) if name in self.wrapped else shown
 
 
 def prove_resource(
@@ -173,6 +191,7 @@ class _UpdateProver:
             place = result.places[item.name] = self._places.learned[item.name]
             if item.may_be_at(place) and value_at(first.document, place) is MISSING:
                 result.omitted.setdefault(item.name, None)
+        result.wrapped = sorted(self._places.wrapped & result.places.keys())
         for name in result.places:
             if value_at(control.edits.created, name) not in (MISSING, result.value(control.read, name)):
                 result.ignored_by_create.append(name)
@@ -270,17 +289,30 @@ class _UpdateProver:
                 result.unreliable.append(name)
                 return
             result.ignored_by_update.append(name)
-            why = f"{reply.method} returned {reply.status}, but the value did not read back"
-            if elsewhere := places_of(value, read.document):
-                why += redact(
-                    f'; if {elsewhere[0]} is no echo or history, declare Field("{name}", read="{elsewhere[0]}")'
-                )
-            elif MISSING is not self._places.value(item, before.document) == self._places.value(item, read.document):
-                result.unchanged.append(name)
-                result.places[name] = self._places.expected(item, read.document)
-            raise _Dropped(why, reply)
+            raise _Dropped(self._explain_missing(item, value, before, reply), reply)
         subject.edits.current[item] = value
         self._check_others(item, before, reply)
+
+    def _explain_missing(self, item: Field, value: Any, before: Exchange, reply: Exchange) -> str:
+        """Return why an edit is not proved, and note a field that has kept its value."""
+        result, places, document = self._result, self._places, self._subject.read.document
+        why, shown = (
+            f"{reply.method} returned {reply.status}, but the value did not read back",
+            places.value(item, document),
+        )
+        is_unchanged = MISSING is not shown == places.value(item, before.document)
+        if self._objects.is_pending(reply):
+            return f"{why}; {NEEDS_DEADLINE}"
+        if found := (places_of if is_unchanged else wrappers_of)(value, document):
+            return why + redact(
+                f'; if {found[0]} is no echo or history, declare Field("{item.name}", read="{found[0]}")'
+            )
+        if is_unchanged:
+            result.unchanged.append(item.name)
+            place = result.places[item.name] = places.expected(item, document)
+            if shown != value_at(document, place):
+                places.wrapped.add(item.name)
+        return why
 
     def _shows(self, item: Field, read: Exchange, value: Any) -> bool:
         places = self._places
@@ -347,17 +379,18 @@ class _DeleteProver:
             result.unproved[DELETE] = "delete=False"
             return
         reply = self._delete(subject)
+        result.delete_status = reply.status
         if not reply.ok:
             result.unproved[DELETE], result.exchanges[DELETE] = str(reply), reply.transcript()
             return
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
         is_reused = read.status == 200 and self._is_another(subject, read)  # under load, the id is given away at once
         if read.status == 200 and not is_reused:
-            result.absent_is_empty = read.document is not None and is_empty(read.document)
-            result.deleted_marker = marker(subject.read.document, read.document)
-        if not (is_reused or read.status in ABSENT or result.deleted_marker or result.absent_is_empty):
-            result.unproved[DELETE], result.exchanges[DELETE] = f"{NOT_ABSENT}: {read}", read.transcript()
-            if read.document == subject.read.document:
+            self._learn_tombstone(subject, read)
+        if not (is_reused or read.status in ABSENT or result.shows_absence(read)):
+            why = f"{NOT_ABSENT}; {NEEDS_DEADLINE}" if objects.is_pending(reply) else NOT_ABSENT
+            result.unproved[DELETE], result.exchanges[DELETE] = f"{why}: {read}", read.transcript()
+            if read.document == subject.read.document or texts_in(read.document) & texts_in(subject.read.document):
                 objects.deletes_in_vain = True
                 objects.alive.append(subject.path)
             return
@@ -368,6 +401,21 @@ class _DeleteProver:
         if objects.routes.assigned:
             result.reuses_ids = objects.create().path == subject.path or is_reused
         self._try_second_delete(control)
+
+    def _learn_tombstone(self, subject: Object, read: Exchange) -> None:
+        """A changed state counts only if the deletion of a further object confirms it."""
+        result, objects = self._result, self._objects
+        change = Change.between(subject.read.document, read.document)
+        result.absent_is_empty = read.document is not None and is_empty(read.document)
+        result.deleted_marker = change.flags
+        if result.absent_is_empty or not change.states or not self._delete(spare := objects.create()).ok:
+            return
+        after = objects.read(spare.path, lambda later: later.document != spare.read.document)
+        edited = [result.places[name] for name in result.fields]
+        marks = common_marks(change, Change.between(spare.read.document, after.document), edited)
+        result.deleted_marker, result.deleted_states = dict(marks.flags), dict(marks.states)
+        if result.shows_object(after):
+            objects.alive.append(spare.path)
 
     def _delete(self, subject: Object) -> Exchange:
         """The load may hold a lock. A failed DELETE is repeated if a read shows that the path still has our object."""
@@ -388,13 +436,16 @@ class _DeleteProver:
         routes = objects.routes
         ids = {name: str(control.values[name]) for name in routes.ids if name not in routes.assigned[:-1]}
         far = {name: _FAR_ID for name, one in ids.items() if one.isdecimal() and int(one) < _FAR_ID // 2}
-        values = {**control.values, **({} if result.deleted_marker else far)}
+        values = {**control.values, **({} if result.deleted_marker or result.deleted_states else far)}
         if result.shows_absence(objects.read(routes.item_path(values), result.shows_absence)):
             result.delete_needs_object = objects.send(routes.delete.request(values)).status in ABSENT
 
     def _is_another(self, subject: Object, read: Exchange) -> bool:
-        marks = [(path, value) for path, value in members(subject.read.document) if is_token(value)]
-        shown = [(value_at(read.document, path), value) for path, value in marks]
+        inherited = texts_in([subject.values[name] for name in self._objects.routes.scope])
+        marks = [(path, text) for path, value in members(subject.read.document) if is_token(text := unwrapped(value))]
+        marks = [(path, text) for path, text in marks if text not in inherited]
+        shown = [(unwrapped(value_at(read.document, path)), text) for path, text in marks]
         is_other = all(isinstance(now, str) and now != before for now, before in shown)
-        is_new = is_token if marker(subject.read.document, read.document) else bool  # a soft delete may erase texts
+        # A soft delete may erase texts.
+        is_new = is_token if Change.between(subject.read.document, read.document).flags else bool
         return bool(marks and self._objects.routes.assigned) and is_other and any(is_new(now) for now, _ in shown)

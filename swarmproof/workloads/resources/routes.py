@@ -16,7 +16,7 @@ from swarmproof.workloads.resources.templates import Interpolated, Placeholder
 _ROLES: Final = {
     "create": (("POST", "PUT"), "POST /notes", ("media_type",)),
     "read": (("GET",), "GET", ()),
-    "update": (("PATCH", "PUT", "POST"), "PATCH", ("media_type", "body", "replaces")),
+    "update": (("PATCH", "PUT", "POST"), "PATCH", ("media_type", "body", "replaces", "json_patch")),
     "delete": (("DELETE",), "DELETE", ()),
     "list": (("GET",), "GET /notes", ("rows", "pages")),
 }

@@ -47,6 +47,8 @@ class Candidate:
     skipped: Skip | None = None
     #: What the description's collections are called, as `noun` returns it.
     nouns: Collection[str] = field(default=(), repr=False)
+    #: The start of all resources' paths, whose words are no reason for a skip.
+    shared_prefix: str = ""
     #: Why `updates` is empty, although the description has one.
     update_skipped: Skip | None = None
     #: The reasons for caution that `--include` has set aside.
@@ -101,7 +103,8 @@ def find_candidates(
     """
     paths, given = paths_of(description), parameters or {}
     reader = OperationReader(description, given, headers)
-    drafts = [_Draft(description, paths, reader, given, pair) for pair in paths.pairs()]
+    pairs = list(paths.pairs())
+    drafts, prefix = [_Draft(description, paths, reader, given, pair) for pair in pairs], paths.shared_prefix(pairs)
     # Of two paths to the same objects, the first that is proved is used: preferably one that can update them.
     drafts.sort(key=lambda draft: (len(draft.candidate.scope), not draft.updates))
     _check_options(description, drafts, include, given)
@@ -109,7 +112,7 @@ def find_candidates(
     nouns = {noun(shape.split("/")[-2]) for shape in paths.routes if shape.endswith("/{}")} - {""}
     for draft in drafts:
         draft.find_parent(by_shape)
-        draft.candidate.nouns = nouns
+        draft.candidate.nouns, draft.candidate.shared_prefix = nouns, prefix
     drafts.sort(key=lambda draft: len(draft.lineage()))
     included = {draft for draft in drafts if draft.matches(include, whole=True)}
     by_noun = {noun(draft.candidate.collection): draft for draft in reversed(drafts)}
@@ -286,6 +289,8 @@ class _Draft:
     def _cautions(self, given: int = 0) -> Iterator[Skip]:
         """`given` is how many further placeholders of the scope are assumed to have a `--parameter`."""
         paths = [named_like(route.path, self._item) for route in (self._read, self._create)]
+        shared = self.candidate.shared_prefix.count("/")
+        paths = ["/" + path.split("/", shared + 1)[-1] for path in paths]
         listed = {name: value for name, value in self._values.items() if name not in self._chosen}
         paths = [with_values(path, listed) for path in paths]
         # A parent that the user has named is not written to, so what it is called does not matter.
@@ -318,9 +323,9 @@ class _Draft:
             )
             return
         if obstacle := self.obstacle(skip):
-            # `--parameter` is then only the first of two steps.
-            further = next(self._cautions(len(obstacle.parameters)), None) if obstacle.parameters else None
-            one.skipped = replace(obstacle, reason=f"{obstacle}, and {further}") if further else obstacle
+            if obstacle.parameters and (further := next(self._cautions(len(obstacle.parameters)), None)):
+                obstacle = replace(obstacle, reason=f"{obstacle}, and {further}", further_include=one.described_item)
+            one.skipped = obstacle
             return
         cautions = list(self._cautions())
         inherited = self._parent_skip(one.parent.skipped) if one.parent and one.parent.skipped else None

@@ -5,7 +5,7 @@ import re
 import shlex
 import statistics
 import sys
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,6 +30,7 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.workloads.resources.api import Exchange
+from swarmproof.workloads.resources.documents import texts_in
 
 _PLAN: Final = "plan.toml"
 #: The collections that are read to find the prefix, and whether the login works.
@@ -110,6 +111,8 @@ class _Command:
                 "and a POST or PUT that creates one"
             )
         self._say(*output.skipped_lines(self._skips, self._others, _MAX_SKIPPED_SHOWN))
+        if output.remedies(self._skips[0][1]):
+            self._show_variables()
         self._show_include(options.folder)
         step = "add one as shown" if output.remedies(self._skips[0][1]) else "declare yours with `Resource`"
         raise NewFilesError(f"every resource was skipped, for the reasons above; {step}")
@@ -169,12 +172,17 @@ class _Command:
             self._say(f"{file}: mixed load, checks and races for {plural(measured.resources, 'resource')}{gaps}")
             what = "starts the application, kills it under load," if target else "runs that load"
             self._say(f"{folder / _PLAN}: {what} and checks the result")
-        for header in login.headers:
-            typer.echo(f"set {login.variable(header)} to the value of the {header} header")
-        run = f"swarmproof run {shlex.quote(str(folder / _PLAN))}"
+        self._show_variables()
+        plan = shlex.quote(str(folder / _PLAN))
         if not measured.resources:
-            raise NewFilesError(f"no resource could be proved; correct and uncomment one in {file}, then: {run}")
-        self._say(f"now: {run}")
+            raise NewFilesError(
+                f"no resource could be proved; correct and uncomment one in {file}, then: swarmproof try {plan}"
+            )
+        self._say(f"now: swarmproof try {plan}", f"then: swarmproof run {plan}")
+
+    def _show_variables(self) -> None:
+        for header in self._login.headers:
+            typer.echo(f"set {self._login.variable(header)} to the value of the {header} header")
 
     def _show_include(self, folder: Path) -> None:
         """Print this command with the option that adds a skipped resource. It writes into that folder."""
@@ -268,5 +276,9 @@ def _clean_up(session: OwnSession, *, has_data_folder: bool) -> Iterator[str]:
         yield f"leftover  {plural(len(paths), 'object')} could not be deleted: {' '.join(paths)}{fate}"
     for path in session.shared:
         yield f"warning: several creates led to {prefix}{path}; if it existed before, they have overwritten it"
-    for write, count in Counter(f"{sent.method} {prefix}{sent.path}" for sent in session.unidentified).items():
-        yield f"warning: {write} may have left {plural(count, 'object')} whose id is unknown"
+    bodies = defaultdict(list)
+    for sent in session.unidentified:
+        bodies[f"{sent.method} {prefix}{sent.path}"].append(sent.body)
+    for write, group in bodies.items():
+        search = f"; search for {' '.join(sorted(texts))}" if (texts := texts_in(group)) else ""
+        yield f"warning: {write} may have left {plural(len(group), 'object')} whose id is unknown{search}"

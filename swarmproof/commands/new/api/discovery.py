@@ -22,7 +22,7 @@ from swarmproof.workloads.resources.documents import token, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import Origin, is_id
 from swarmproof.workloads.resources.listing import find_row, prove_list
-from swarmproof.workloads.resources.own_objects import Objects
+from swarmproof.workloads.resources.own_objects import NEEDS_DEADLINE, Objects
 from swarmproof.workloads.resources.places import Places
 from swarmproof.workloads.resources.proof import DELETE, prove_resource
 from swarmproof.workloads.resources.templates import fill
@@ -111,7 +111,10 @@ class Discovery:
         objects = self.objects(recipe)
         assert isinstance(objects.api, OwnApi)
         try:
-            return Trial(recipe, prove_resource(objects, recipe.fields, vet_values=vet_values), objects.api.exchanges)
+            proof = prove_resource(objects, recipe.fields, vet_values=vet_values)
+            if DELETE in proof.operations:
+                self._session.tombstones[objects.routes.item] = proof.tombstone
+            return Trial(recipe, proof, objects.api.exchanges)
         finally:
             objects.clean_up()
 
@@ -225,11 +228,11 @@ class Discovery:
                 if self._session.is_latest(path):
                     found = guess, Made(values | ids, create, reads[path])
                     break
-        if create.status == 202:
-            raise Refused('the work is asynchronous, which needs a deadline such as within="30s"', create)
+        if objects.is_pending(create):
+            raise Refused(NEEDS_DEADLINE, create)
         if found is None:
             first = f" ({next(iter(reads.values()))})" if reads else ""
-            raise Refused(f"no read shows the new object, so id= is not known{first}", create)
+            raise Refused(f"no read shows the create's text under its name, so id= is not known{first}", create)
         return found
 
     def _find_delete(self, recipe: Recipe, made: Made) -> Recipe:
@@ -245,11 +248,12 @@ class Discovery:
             read = objects.get(made.read.path)
             if reply.ok and not self._session.is_ours(read.path):
                 return guess
-            attempts.append((guess, read if reply.ok else reply))
+            attempts.append((guess, read if reply.ok and not objects.is_pending(reply) else reply))
         likeliest, evidence = attempts[0]
         self._session.api(likeliest.routes)  # for the clean-up
         if not candidate.may_go_with_parent:
-            raise Refused("its test objects may remain, because a DELETE did not remove one", evidence)
+            why = NEEDS_DEADLINE if objects.is_pending(evidence) else "a DELETE did not remove one"
+            raise Refused(f"its test objects may remain, because {why}", evidence)
         return likeliest
 
     def _prove_list(self, found: Found) -> None:

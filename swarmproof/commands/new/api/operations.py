@@ -144,13 +144,12 @@ class OperationReader:
             if kind.startswith(("*/*", "application/*")):
                 usable.setdefault(media.JSON, contents[kind])
         found: list[Declared] = []
-        seen: list[tuple[bool, Any]] = []
-        for kind in sorted(usable, key=_preference)[:_MAX_MEDIA_TYPES]:
-            endpoint, given = replace(plain.endpoint, media_type=kind), usable[kind]
-            if operation.method == "PATCH" and self._is_list_of_steps(given):
-                endpoint = replace(endpoint, media_type=media.JSON_PATCH)
+        seen: list[tuple[bool, bool, Any]] = []
+        for endpoint, given in self._encodings(plain.endpoint, usable):
             # Frameworks list each of their parsers with the same schema.
-            if (key := (endpoint.is_json_patch, text(mapping(given).get("$ref")) or id(given))) in seen:
+            if (
+                key := (endpoint.is_json_patch, endpoint.json_patch, text(mapping(given).get("$ref")) or id(given))
+            ) in seen:
                 continue
             seen.append(key)
             for schema in self._objects(like if endpoint.is_json_patch else given):
@@ -162,6 +161,16 @@ class OperationReader:
             takes = "takes no object" if usable else f"takes only {next(iter(contents), '')}"
             raise Unusable(f"its {operation.method} {takes if contents else 'declares no body'}")
         return found
+
+    def _encodings(self, plain: Endpoint, schemas: Mapping[str, Any]) -> Iterator[tuple[Endpoint, Any]]:
+        """A JSON Patch is tried as declared, and then with its proper type, in case the description is wrong."""
+        for kind in sorted(schemas, key=_preference)[:_MAX_MEDIA_TYPES]:
+            endpoint, given = replace(plain, media_type=kind), schemas[kind]
+            if plain.method == "PATCH" and self._is_list_of_steps(given):
+                if not endpoint.is_form and media.JSON_PATCH not in map(media.essence, schemas):
+                    yield replace(endpoint, json_patch=True), given
+                endpoint = replace(endpoint, media_type=media.JSON_PATCH)
+            yield endpoint, given
 
     def listing(self, operation: Operation, path: str) -> Declared:
         plain, parameters = self.without_body(operation, path), dict(self._query_members(operation))

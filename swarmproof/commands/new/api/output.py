@@ -10,6 +10,7 @@ from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.discovery import LIST
 from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace
 from swarmproof.commands.new.api.recipe import Found, Refused
+from swarmproof.commands.new.api.refusals import why_path_is_refused
 from swarmproof.commands.new.api.skips import Skip, SkipKind
 from swarmproof.judge.verdict import plural
 from swarmproof.workloads.resources.proof import UPDATE
@@ -27,13 +28,14 @@ def skips_of(candidates: Iterable[Candidate]) -> list[tuple[str, Skip]]:
     ranked = sorted(candidates, key=lambda candidate: (not candidate.can_delete, -len(candidate.covers)))
     found = [(candidate.item, candidate.skipped) for candidate in ranked if candidate.skipped]
     found += [(f"updates of {item.item}", item.update_skipped) for item in ranked if item.update_skipped]
-    return sorted(found, key=lambda pair: not remedies(pair[1]))
+    return sorted(found, key=lambda pair: (not pair[1].include, not pair[1].parameters))
 
 
 def remedies(skip: Skip) -> list[str]:
     """Return the alternative options with which it is tried."""
     include = f"--include {shlex.quote(skip.include)}" if skip.include else ""
-    return list(filter(None, [include, _parameters(skip.parameters)]))
+    further = f" --include {shlex.quote(skip.further_include)}" if skip.further_include else ""
+    return list(filter(None, [include, _parameters(skip.parameters) + further]))
 
 
 def _parameters(names: Iterable[str]) -> str:
@@ -42,7 +44,7 @@ def _parameters(names: Iterable[str]) -> str:
 
 def skipped_lines(skips: Sequence[tuple[str, Skip]], others: Sequence[tuple[str, Skip]], most: int) -> Iterator[str]:
     for what, skip in skips[:most]:
-        needs = f"; it needs {_parameters(skip.parameters)}" if skip.parameters and not skip.include else ""
+        needs = f"; it needs {remedies(skip)[0]}" if skip.parameters and not skip.include else ""
         yield f"skipped   {what}: {skip}{needs}"
     if skips[most:]:
         yield f"skipped   {len(skips) - most} more: {_some(skips[most:])}"
@@ -56,14 +58,19 @@ def _some(skips: Sequence[tuple[str, Skip]]) -> str:
 
 def include_lines(skips: Sequence[tuple[str, Skip]], command: str) -> Iterator[str]:
     if skips and (options := remedies(skips[0][1])):
-        yield "to try a skipped resource, for example:" if skips[1:] else "to try the skipped resource:"
-        yield from (f"  {command} {option}" for option in options)
+        skip = skips[0][1]
+        which = "a skipped resource, for example" if skips[1:] else "the skipped resource"
+        yield f"to try {which}{'' if skip.include else ', with the id of an existing parent as VALUE'}:"
+        yield f"  {command} {options[0]}"
+        yield from (f"or name an existing parent instead of the last option: {option}" for option in options[1:])
 
 
 def endpoint_lines(tried: Sequence[Candidate], url: str, *, is_asking: bool) -> Iterator[str]:
     is_whole = is_asking or len(tried) <= FEW
     which = "These endpoints" if is_whole else plural(len(tried), "resource")
     yield f"{which} of {url} will be used to create, change and delete test objects{':' if is_whole else '.'}"
+    if why := why_path_is_refused(prefix := tried[0].shared_prefix):
+        yield f"  the shared prefix {prefix} causes no skip, although {why}"
     for candidate in tried:
         methods: dict[str, dict[str, None]] = defaultdict(dict, {candidate.create: {candidate.method: None}})
         for declared in filter(None, (candidate.read, *candidate.updates, candidate.delete)):
@@ -90,6 +97,8 @@ def proved_lines(found: Found, *, is_brief: bool) -> Iterator[str]:
     yield line + (f"; not checked: {', '.join(omitted)}" if is_brief and omitted else "")
     for names, reason in _by_reason({} if is_brief else omitted):
         yield f"{_INDENT}not checked: {names}: {reason}"
+    if not proof.absent_is_empty and (marks := [*proof.deleted_marker, *proof.deleted_states]):
+        yield f"{_INDENT}deleted test objects stay in the application, marked by {', '.join(marks)}"
     if recipe.ignored:
         yield f"{_INDENT}warning: edits of {', '.join(recipe.ignored)} succeed without effect"
     for names, reason in _by_reason({name: why for name, why in found.doubts.items() if name in proof.accepted}):

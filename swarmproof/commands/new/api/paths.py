@@ -4,11 +4,12 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from swarmproof.commands.new.api.description import METHODS, Description, Unusable, is_prefix, mapping, sequence, text
 from swarmproof.commands.new.api.operations import Operation, results
-from swarmproof.commands.new.api.refusals import noun, why_path_is_refused
+from swarmproof.commands.new.api.refusals import names_credentials, noun, why_path_is_refused
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.workloads.ledger.request_paths import PLACEHOLDER
 
@@ -94,6 +95,20 @@ class Paths:
                     create = create or _likeliest_create(shape, same_type[:_MAX_CREATES_OF_TYPE])
             if creates := list(filter(None, (create, routes.get("PUT")))):
                 yield routes, creates
+
+    def shared_prefix(self, pairs: Sequence[tuple[dict[str, Route], list[Route]]]) -> str:
+        """Return the segments before all these resources' collections. They say nothing about any one of them.
+
+        A single resource shares a prefix only with the description's other writes.
+        """
+        paths = [route.path for routes, creates in pairs for route in (routes["GET"], *creates)]
+        if len(pairs) == 1:
+            paths += [shape for shape, routes in self.routes.items() if routes.keys() - {"GET"}]
+        stems = [shape_of(path).rstrip("/{}").split("/")[:-1] for path in paths]
+        shared = [same[0] for same in takewhile(lambda same: len(set(same)) == 1, zip(*stems, strict=False))]
+        while shared and (shared[-1] == "{}" or names_credentials(shared[-1])):
+            shared.pop()
+        return "/".join(shared)
 
     def _result_name(self, route: Route, status: str) -> str:
         schemas = results(self._description, route.operation, status).values()

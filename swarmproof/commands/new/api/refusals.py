@@ -128,6 +128,14 @@ def why_path_is_refused(path: str) -> str:
     return next(filter(None, (_refused_word(segment, is_path=True) for segment in segments)), "")
 
 
+def names_credentials(segment: str) -> bool:
+    """Return whether it is a collection such as `tokens`, whose kinds may follow it, as in /tokens/personal."""
+    return any(
+        word != singular(word) and _LOGINS in (_PATH_WORDS.get(word), _PATH_WORDS.get(singular(word)))
+        for word in words(segment)[-1:]
+    )
+
+
 def why_operation_is_refused(operation: Any) -> str:
     operation = mapping(operation)
     if operation.get("callbacks"):

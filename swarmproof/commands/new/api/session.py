@@ -30,11 +30,12 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.ending import terminating_signals
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
-from swarmproof.workloads.resources.documents import is_token, marker, members, name_of
+from swarmproof.workloads.resources.documents import is_token, members, name_of, texts_in, texts_shown
 from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
 from swarmproof.workloads.resources.own_objects import delete_current
 from swarmproof.workloads.resources.routes import Matcher, Routes
 from swarmproof.workloads.resources.templates import parts_of
+from swarmproof.workloads.resources.tombstones import Change, Tombstone
 
 _MAX_RESPONSE_BYTES: Final = 8 << 20
 _CHUNK_BYTES: Final = 1 << 20
@@ -48,7 +49,6 @@ _MIN_SECRET_CHARS: Final = 4
 
 _MAY_HAVE_CREATED: Final = (0, 302, 303, 500, 502, 504)
 _GONE: Final = (404, 410)
-_TOKEN: Final = re.compile(r"sp[0-9a-f]{10}")
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
 _SCHEMES: Final = frozenset({"basic", "bearer", "token", "apikey"})
 
@@ -182,6 +182,8 @@ class _State(Enum):
     HIDDEN = auto()
     #: Its id may have been given away, so nothing is sent until a read shows it again.
     DELETED = auto()
+    #: A DELETE has changed it. It counts as left behind unless a proof shows that deleted objects look like this.
+    CHANGED = auto()
 
 
 @dataclass(eq=False)
@@ -233,14 +235,17 @@ class OwnSession:
         self.shared: list[str] = []
         #: The time that each response took, except those of siblings.
         self.times_s: list[float] = []
+        #: By the path of a resource whose DELETE is proved.
+        self.tombstones: dict[str, Tombstone] = {}
         self._http, self._login = _Http(login.headers), login
         #: By path, oldest first, until a read shows that one is gone.
         self._objects: dict[str, _Object] = {}
         #: By the path of a resource, what is known last about its endpoints.
         self._routes: dict[str, Routes] = {}
-        #: The object of the latest create or update, and the tokens that no earlier write had.
+        #: The object of the latest create or update, the tokens that no earlier write had, and its body.
         self._latest: _Object | None = None
         self._tokens: set[str] = set()
+        self._body: Any = None
         self._earlier_tokens: set[str] = set()
         self._signal: int | None = None
         self._handlers: dict[signal.Signals, Any] = {}
@@ -302,8 +307,9 @@ class OwnSession:
         if self._unanswered >= _MAX_UNANSWERED:
             raise NewFilesError(f"{self.origin} stopped answering; check the application and try again")
         # An earlier token, such as a parent's name, may also be in other objects.
-        self._tokens = set(_TOKEN.findall(jsonlib.dumps([request.path, request.body]))) - self._earlier_tokens
+        self._tokens = texts_in([request.path, request.body]) - self._earlier_tokens
         self._earlier_tokens |= self._tokens
+        self._body = request.body
 
     def _create(self, routes: Routes, request: Request) -> Exchange:
         values = Matcher(routes).create(request.path) if request.method == routes.create.method else None
@@ -339,18 +345,34 @@ class OwnSession:
 
     def _after_read(self, routes: Routes, read: Exchange) -> None:
         known, latest = self._objects.get(read.path), self._latest
-        texts = _texts_of(read.document) if read.ok and read.path not in self.shared else set()
-        if latest and latest is not known and latest.item == routes.item and texts & self._tokens:
+        document = read.document if read.ok and read.path not in self.shared else None
+        shown = _own_members(document)
+        is_sought = latest is not known and latest is not None and latest.item == routes.item
+        if latest and is_sought and texts_shown(self._body, shown) & self._tokens:
             self._place(latest, read)
         elif known is None:
             return
-        elif texts & known.tokens and not (known.state is _State.DELETED and marker(known.shown, read.document)):
-            known.state, known.shown = _State.OURS, read.document
-        elif known.state is _State.DELETED:
+        elif texts_in([value for _, value in shown if isinstance(value, str)]) & known.tokens:
+            known.state = self._state_shown(known, document)
+            if known.state is _State.OURS:
+                known.shown = document
+            elif known.state is _State.DELETED:
+                del self._objects[read.path]
+        elif known.state in (_State.DELETED, _State.CHANGED):
             if read.ok or read.status in ABSENT:
+                known.state = _State.DELETED
                 del self._objects[read.path]
         elif read.status in _GONE:
             known.state = _State.HIDDEN if known is latest or known.state is _State.HIDDEN else _State.DELETED
+
+    def _state_shown(self, own: _Object, document: Any) -> _State:
+        """Return the state of an object whose read still has our text."""
+        if own.state not in (_State.DELETED, _State.CHANGED):
+            return _State.OURS
+        if own.item in self.tombstones:
+            return _State.DELETED if self.tombstones[own.item].matches(document) else _State.OURS
+        change = Change.between(own.shown, document)
+        return _State.DELETED if change.flags else _State.CHANGED if change.states else _State.OURS
 
     def _place(self, own: _Object, read: Exchange) -> None:
         """A read has found a new object, or one that has moved."""
@@ -398,7 +420,7 @@ class OwnSession:
                 self.exchange(routes, routes.get(own.path))
         gone = tuple(f"{own.path.rstrip('/')}/" for own, _ in objects if own.state is _State.DELETED)
         hidden = [own.path for own, _ in objects if own.state is _State.HIDDEN and not own.path.startswith(gone)]
-        return [*filter(self.is_ours, self._objects), *hidden]
+        return [path for path, own in self._objects.items() if own.state in (_State.OURS, _State.CHANGED)] + hidden
 
     @contextlib.contextmanager
     def interrupts_between_objects(self) -> Iterator[None]:
@@ -437,7 +459,7 @@ def _refused(request: Request) -> Exchange:
     return Exchange(request, 0, "not sent, because no read has shown that the object is a test object")
 
 
-def _texts_of(document: Any) -> set[str]:
+def _own_members(document: Any) -> list[tuple[str, Any]]:
     """A list of one may be the object's envelope. Beside an id, it has related objects instead."""
     has_id = any(name_of(path) == "id" for path, _ in leaves(document))
-    return {text.lower() for _, text in (leaves if has_id else members)(document) if isinstance(text, str)}
+    return list((leaves if has_id else members)(document))

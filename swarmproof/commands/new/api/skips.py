@@ -25,6 +25,8 @@ class Skip:
     include: str = ""
     #: With a `--parameter` for each of these placeholders, it needs no parent that is skipped or missing.
     parameters: tuple[str, ...] = ()
+    #: The pattern for an `--include` that it needs besides those parameters.
+    further_include: str = ""
 
     def __str__(self) -> str:
         return self.reason

@@ -18,7 +18,7 @@ from swarmproof.commands.new.api.session import duration_s
 from swarmproof.core.json_members import leaves
 from swarmproof.records.histories.entry_values import MAX_FIELDS
 from swarmproof.workloads.resources.api import ABSENT, Exchange
-from swarmproof.workloads.resources.documents import MISSING, is_token, members, value_at
+from swarmproof.workloads.resources.documents import MISSING, members, texts_in, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import IdSource
 from swarmproof.workloads.resources.proof import CREATE, UPDATE, ResourceProof
@@ -259,7 +259,7 @@ class Updates:
 def _declines(update: Exchange, field: Field) -> bool:
     """Return whether the response keeps a setting. A text is one if the application has chosen its value."""
     shown = [value for path, value in leaves(update.document) if field.may_be_at(path)]
-    if not field.values and not all(value and not is_token(str(value).lower()) for value in shown):
+    if not field.values and not all(value and not texts_in(value) for value in shown):
         return False
     return bool(shown) and value_at(update.sent, field.in_update) not in shown
 

@@ -277,6 +277,10 @@ def _not_checked(name: str, facts: ResourceFacts) -> Iterator[str]:
     proof = facts.proof
     if why := proof["unproved"].get("delete"):
         yield f"deletions of {name}: {why}"
+    if states := ", ".join(proof.get("deleted_states", ())):
+        yield f"whether deleted objects of {name} are ever removed: a DELETE only changes their {states}"
+    if wrapped := ", ".join(proof.get("wrapped", ())):
+        yield f"the case of {wrapped} in {name}, and what the application adds before and after the text"
     if unedited := ", ".join(facts.unedited_fields):
         yield f"updates of {unedited} in {name} under load: none was acknowledged before the load ended"
     for field in proof["ignored_by_create"]:

@@ -1,7 +1,7 @@
 """Narrows the ledger of a `Resource` to what can be judged: this test's objects, proved fields and mapped requests."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, Final
@@ -13,6 +13,7 @@ from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import digest_of, fields_of, from_tokens, token_of, tokens_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, SAW
 from swarmproof.records.histories.operations import FAIL
+from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 from swarmproof.workloads.ledger.checking import old_resource_notes
 from swarmproof.workloads.ledger.checking.partial_updates import (
     last_edits_ns,
@@ -79,6 +80,8 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     facts.failure = (found[notes.FAILURE] or [{}])[-1]
     if "places" in proof:
         ledger.steps = Steps(_by_field(step, proof) for step in ledger.steps)
+    if proof and ledger.within_s is None:
+        ledger.steps = Steps(_without_promises(ledger.steps, proof))
     facts.blocked, facts.absences = found[notes.BLOCKED], found[notes.ABSENCE]
     _restore_frozen_fields(ledger, facts)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
@@ -128,6 +131,15 @@ def _expect_all_edits(facts: ResourceFacts, changes: Iterable[Step]) -> None:
         facts.unedited_fields = [name for name in facts.proof.get("fields", ()) if name not in edited]
 
 
+def _without_promises(steps: Iterable[Step], proof: dict[str, Any]) -> Iterator[Step]:
+    """Make an edit indeterminate if it got a 202 and that of the proof did not."""
+    trusted = {CHANGE: 202 in proof.get("update_statuses", {}).values(), DELETE: proof.get("delete_status") == 202}
+    for step in steps:
+        last = step.trace.attempts[-1:] if step.kind in trusted and step.outcome == ACKNOWLEDGED else ()
+        is_kept = all(is_acknowledgement(attempt.status, trusts_202=trusted[step.kind]) for attempt in last)
+        yield step if is_kept else step._replace(outcome=INDETERMINATE, return_ns=LARGEST)
+
+
 def _by_field(step: Step, proof: dict[str, Any]) -> Step:
     """Pick the fields from a read, which was recorded by place."""
     if step.kind != SAW or step.values == ABSENT:
@@ -135,6 +147,8 @@ def _by_field(step: Step, proof: dict[str, Any]) -> Step:
     shown = dict(fields_of(step.values))
     tokens = {name: token_of(value, name) for name, value in proof["omitted"].items()}
     tokens |= {name: shown[place] for name, place in proof["places"].items() if place in shown}
+    texts = {name: proof["places"][name] + notes.UNWRAPPED for name in proof.get("wrapped", ())}
+    tokens |= {name: shown[place] for name, place in texts.items() if place in shown}
     return step._replace(values=from_tokens(tokens))
 
 
@@ -171,8 +185,10 @@ class _Narrowing:
                 reader(event)
         self._add_side_effects(links)
         for path in self._paths.values():
+            self._check_values(path)
             self._check_edits(path)
             self._check_deletions(path)
+        self._check_states([event.value for event in events if event.value["note"] == notes.STATES])
         self._ledger.steps = Steps(step for path in self._paths.values() for step in self._narrowed(path))
         for row in list(writes.field_values):
             known = self._paths.get(writes.ids[row] or "")
@@ -255,6 +271,40 @@ class _Narrowing:
         self._facts.released.add(path.key)
         if is_doubtful and self._ledger.read and path.final is None and not path.edits(DELETE):
             self._facts.suspects[path.key] = Message(why, "check those with a Ledger")
+
+    def _check_values(self, path: PathHistory) -> None:
+        """Leave out a value that cannot be found in a longer text, and an object that a field has put in the trash."""
+        proof = self._facts.proof
+        wrapped, states = proof.get("wrapped", ()), proof.get("deleted_states", {})
+        for step in (*path.creates, *path.edits(CHANGE)) if wrapped or states else ():
+            for name, token in fields_of(path.kept(step)):
+                if name in wrapped and not is_generated_text(token):
+                    self._leave_out(
+                        path, Message("the application shows the value in another form; use text()"), [name]
+                    )
+                if (place := proof["places"][name]) in states and digest_of(token) == states[place][1]:
+                    self._release(path, f"the script sent the {name} of a deleted object")
+
+    def _check_states(self, noted: Iterable[dict[str, Any]]) -> None:
+        """An object that looks neither new nor deleted is alive if objects that nobody deleted look the same."""
+        facts, names = self._facts, ", ".join(self._facts.proof.get("deleted_states", ()))
+        latest = {note["path"]: note for note in noted}
+        paths = [
+            path for key in latest.keys() - facts.released if (path := self._paths.get(key)) and path.final is not None
+        ]
+        alive = {tuple(latest[path.key]["states"]) for path in paths if not path.edits(DELETE)}
+        for path in paths:
+            note = latest[path.key]
+            if not path.edits(DELETE):
+                if note["deleted"]:
+                    why = f"it has some of the marks of a deleted object ({names})"
+                    facts.suspects[path.key] = Message(
+                        why, "if a request of the script sets them, list it in removed_by="
+                    )
+            elif not note["live"] and tuple(note["states"]) not in alive:
+                why = f"after its DELETE, its {names} is neither that of a live object nor that of a deleted one"
+                facts.suspects[path.key] = Message(why, "check those with a Ledger")
+                self._leave_out(path, Message(why))
 
     def _check_edits(self, path: PathHistory) -> None:
         facts, moving = self._facts, self._facts.proof.get("moving")

@@ -45,6 +45,7 @@ class Links:
 
     def __init__(self, proof: Mapping[str, Any], fate_of: Callable[[Mention, Event], Fate]) -> None:
         self._fields, self._marker = set(proof.get("fields", ())), set(proof.get("deleted_marker", ()))
+        self._states = {path: deleted for path, (_, deleted) in proof.get("deleted_states", {}).items()}
         self._fate_of = fate_of
         self._mentions: dict[Link, dict[tuple[str, str], tuple[Mention, Event]]] = defaultdict(dict)
         #: By path and member, the latest edit; without a member, the latest action. It may have undone an earlier one.
@@ -67,7 +68,9 @@ class Links:
 
     def add_seen(self, event: Event) -> None:
         note = event.value
-        if note["is_absent"] or (self._marker and self._marker.issubset(note["changed"])):
+        states = note.get("states", {})
+        has_flags = self._marker and self._marker.issubset([*note["changed"], *states])
+        if note["is_absent"] or has_flags or (self._states and self._states.items() <= states.items()):
             self._seen[note["cause"], note["path"]] = Fate.GONE
         elif note["kind"] != notes.EDIT and self._fields.intersection(note["changed"]):
             self._seen[note["cause"], note["path"]] = Fate.CHANGED

@@ -11,6 +11,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 
 #: What may differ between the attempts of one operation: times, counters and random ids.
 _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)")
@@ -139,7 +140,9 @@ class Statuses(NamedTuple):
             return True
         if attempt.failed or (self.refused and attempt.status in self.refused):
             return False
-        if attempt.call.answer is Answer.REPLY and (attempt.call.code != 202 or self.is_asynchronous):
+        if attempt.call.answer is Answer.REPLY and is_acknowledgement(
+            attempt.call.code, trusts_202=self.is_asynchronous
+        ):
             return True
         return attempt.status in self.acknowledged
 

@@ -15,12 +15,17 @@ class Edit(Write):
     """A change of one entry or, without `values`, its deletion. `key` is the entry's ref or id."""
 
     _late_cause = UNOBSERVED_EDIT
+    #: A 202 is recorded as an acknowledgement even without a deadline.
+    trusts_202 = False
 
     def __init__(self, writer: Writer, key: object, place: Hashable, values: Values | None) -> None:
         super().__init__(writer, key, place, values)
         # Other errors may follow a partial change. A deletion that found nothing must not excuse a lost write.
         certain = {412} - set(writer.statuses.acknowledged) | (set() if values is not None else NOT_FOUND)
-        self._statuses = writer.statuses._replace(refused={*writer.statuses.refused, *certain})
+        is_asynchronous = writer.statuses.is_asynchronous or self.trusts_202
+        self._statuses = writer.statuses._replace(
+            refused={*writer.statuses.refused, *certain}, is_asynchronous=is_asynchronous
+        )
 
     def __str__(self) -> str:
         raise TypeError("use `with ledger.change(ref, value):` or `with ledger.delete(ref):`")

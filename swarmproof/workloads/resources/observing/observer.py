@@ -31,7 +31,7 @@ from swarmproof.workloads.ledger.request_paths import matches, shape_of
 from swarmproof.workloads.resources.api import ABSENT, Exchange, headers_of
 from swarmproof.workloads.resources.clients import WRITING, Call
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, marker, trait_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, trait_of, value_at
 from swarmproof.workloads.resources.endpoint import filled_path
 from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login, mail
@@ -39,6 +39,7 @@ from swarmproof.workloads.resources.observing.relations import Relations
 from swarmproof.workloads.resources.observing.values import changed_fields, sent_values, shown_values, unsure_fields
 from swarmproof.workloads.resources.routes import Matcher, key_of
 from swarmproof.workloads.resources.templates import Placeholder
+from swarmproof.workloads.resources.tombstones import Change, state_digest
 
 #: A number, a duration or a date.
 _TIME: Final = re.compile(r"\d[\d:.T+ -]*[a-zZ]?")
@@ -67,6 +68,12 @@ class _Create(Write):
 
     def _key(self, given: object) -> str:
         return str(given)
+
+
+class _Edit(Edit):
+    """The judge, which has the proof, decides whether its 202 remains an acknowledgement."""
+
+    trusts_202 = True
 
 
 class Observer:
@@ -220,8 +227,10 @@ class Observer:
         for link, key in links.items():
             if key in after and after[key].status in (200, *ABSENT):
                 old, new = before[key].document, after[key].document
-                changed = [*changed_fields(self._declared.fields, old, new), *marker(old, new)]
-                effect = {"is_absent": after[key].status != 200, "changed": changed}
+                change = Change.between(old, new)
+                changed = [*changed_fields(self._declared.fields, old, new), *change.flags]
+                states = {path: state_digest(value) for path, (_, value) in change.states.items()}
+                effect = {"is_absent": after[key].status != 200, "changed": changed, "states": states}
                 self.note(notes.SEEN, kind=link.kind, cause=link.cause, path=key, **effect)
         return response
 
@@ -372,7 +381,7 @@ class Observer:
         response = None
         self._in_flight[key] += 1
         try:
-            with self._block(Edit, call, key, None if call.method == "DELETE" else values):
+            with self._block(_Edit, call, key, None if call.method == "DELETE" else values):
                 response = send()
         finally:
             self._in_flight[key] -= 1
@@ -435,9 +444,9 @@ class Observer:
             declared = self._routes.create, self._routes.read
             if Login.of(call, response, base_url).without(*declared).headers != login.without(*declared).headers:
                 return response
-        if response.status_code != 200:
+        if response.status_code != 200 or mail().is_tombstone(self._ledger.name, document := call.document(response)):
             self._ledger.saw(key, None, since=began)
-        elif values := shown_values(self._declared.fields, call.document(response)):
+        elif values := shown_values(self._declared.fields, document):
             self._ledger.saw(key, values, since=began)
         return response
 

@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.records.histories.entry_values import MAX_FIELDS
-from swarmproof.workloads.resources.documents import MISSING, is_token, members, value_at
+from swarmproof.records.histories.resource_notes import UNWRAPPED
+from swarmproof.workloads.resources.documents import MISSING, is_token, members, texts_in, unwrapped, value_at
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.media import as_text
@@ -32,6 +33,9 @@ def shown_values(fields: Sequence[Field], document: Any) -> dict[str, Any]:
     shown = dict(members(document))
     named = {path: value for path, value in shown.items() if any(field.may_be_at(path) for field in fields)}
     texts = {path: value for path, value in shown.items() if is_token(value)}
+    for path, value in members({path: value for path, value in named.items() if path not in texts}):
+        if isinstance(value, str) and path not in texts and texts_in(value):
+            named |= {path: value, path + UNWRAPPED: unwrapped(value)}
     return next((found for found in (named | texts, named) if len(found) <= MAX_FIELDS), {})
 
 
