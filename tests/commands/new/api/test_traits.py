@@ -17,6 +17,7 @@ from tests.commands.new.api.test_clean_up import verdict_in
 from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 from tests.commands.new.api.test_skips import found
 from tests.commands.new.api.traits import FORMS, PREFIX, Collections, Traits, combinations
+from tests.commands.new.elsewhere import run
 from tests.ground_truth.expected import check_named
 from tests.ground_truth.locust_runs import load
 from tests.ground_truth.values.test_runs import counts
@@ -149,3 +150,18 @@ def test_the_suggested_command_adds_the_resource_in_one_step(tmp_path, capsys, d
         command = capsys.readouterr().out.splitlines()[-1].replace("=VALUE", "=admin")
         done = CliRunner().invoke(cli, shlex.split(command)[1:])
     assert (done.exit_code, list(declared(tmp_path))) == (0, ["jobs"]), done.output
+
+
+@pytest.mark.extended
+def test_the_suggested_try_shows_what_a_draft_lacks(app, tmp_path):
+    app.description = description(FOLDERS)
+    app.intercept = lambda method, _, sent: method == "POST" and "body" not in sent and (400, "too short")
+    with pytest.raises(NewFilesError) as error:
+        new_api(app, tmp_path)
+    command, script = shlex.split(str(error.value).rpartition("then: ")[2]), tmp_path / "locustfile.py"
+    script.write_text(re.sub(r"(?m)^# (?=folders =|  )", "", script.read_text()))
+    done = run(*command, directory=tmp_path)
+    assert (done.returncode, "too short" in done.stdout) == (1, True), done.stdout + done.stderr
+    script.write_text(script.read_text().replace("body={", 'body={"body": TEXT, '))
+    done = run(*command, directory=tmp_path)
+    assert (done.returncode, app.objects) == (0, {}), done.stdout + done.stderr
