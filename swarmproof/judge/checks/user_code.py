@@ -31,7 +31,7 @@ NAME = "user code"
 #: Places named in the reason, and kept in the evidence.
 _NAMED = 3
 _KEPT = 20
-_CHECK_THE_RESPONSE = "each followed a failed request: check its response before using it, or add --tolerate exceptions"
+_CHECK_THE_RESPONSE = "each followed a failed request: handle that failure at this line, or add --tolerate exceptions"
 _REPORT_IT = "see why these calls failed; to record them by name, pass the error as exception= to the `request` event"
 
 

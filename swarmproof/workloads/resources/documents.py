@@ -122,7 +122,7 @@ def texts_shown(sent: Any, shown: Iterable[tuple[str, Any]]) -> set[str]:
         text
         for path, value in shown
         if is_token(text := unwrapped(value))
-        and (value.lower() == text or names.get(text) in map(name_of, path.split(".")[-2:]))
+        and (value.lower() == text or names.get(text) in [name_of(part) for part in path.split(".")[-2:]])
     }
 
 

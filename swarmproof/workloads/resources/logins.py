@@ -126,14 +126,14 @@ class Mail:
             self._runner.register_message(_MESSAGE, lambda msg, **_: self._deliver(msg.data))
         elif isinstance(self._runner, WorkerRunner):
             self._runner.register_message(
-                _MESSAGE, lambda msg, **_: self.announce(msg.data[0], Tombstone(*msg.data[1:]))
+                _MESSAGE, lambda msg, **_: self.announce(msg.data["resource"], Tombstone(*msg.data["tombstone"]))
             )
 
     def announce(self, resource: str, tombstone: Tombstone) -> None:
         """Let all users recognize the deleted objects of a resource."""
         self._tombstones[resource] = tombstone
         if isinstance(self._runner, MasterRunner):
-            self._runner.send_message(_MESSAGE, [resource, *tombstone])
+            self._runner.send_message(_MESSAGE, {"resource": resource, "tombstone": tombstone})
 
     def is_tombstone(self, resource: str, document: Any) -> bool:
         """Return False until the resource is proved."""
