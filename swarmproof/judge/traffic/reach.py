@@ -82,6 +82,9 @@ class Reach:
                 self.elsewhere.append(address)
         self.reached = self._follow()
 
+    def is_local(self, address: str) -> bool:
+        return self._addresses.is_local(address)
+
     def entry_members(self) -> set[str]:
         """Return the members that the users connected to; none if they may have had another way in."""
         used = set(+self._direct)

@@ -113,6 +113,8 @@ class TrafficWatch:
         self._other_listeners: set[str] = set()
         self._internal_ports: set[int] = set()
         self._owners: dict[int, tuple[str, int] | None] = {}
+        #: Those of the dump before the latest.
+        self._earlier_inodes = self._owners.keys()
         self._muted_until: dict[int, float] = {}
         self._from_ns = self._overflow_ns = 0
         self._load_uses_udp = False
@@ -219,6 +221,7 @@ class TrafficWatch:
         inodes = {one.inode for _, _, tcp, udp, _ in dumps for one in (*tcp, *udp)}
         inodes |= {inode for *_, unix in dumps for one in unix for inode in (one.inode, one.peer_inode)}
         owners = self._owners if inodes <= self._owners.keys() else {**self._owners, **socket_owners(self._nodes)}
+        self._earlier_inodes = self._owners.keys()
         self._owners = {inode: owners.get(inode) for inode in inodes}
         for namespace, now_ns, tcp, udp, unix in dumps:
             self._find_listeners(namespace, tcp, udp)
@@ -241,6 +244,8 @@ class TrafficWatch:
                 self._listeners.add_tcp(owner, namespace.host or host_text(one.host), one.port)
             elif owner == LOAD:
                 self._internal_ports.add(one.port)
+            elif one.inode not in self._earlier_inodes:
+                continue  # it may be that of a member that died between the dump and the search for owners
             elif owner == UNIDENTIFIED and one.port in self._listeners.ports and not namespace.host:
                 self._other_listeners.add(_address(one.host, one.port))
         for one in udp:

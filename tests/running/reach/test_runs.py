@@ -312,3 +312,13 @@ def test_the_probes_after_a_fault_are_no_load_for_a_cluster(tmp_path: Path) -> N
     fault = {"kind": "kill", "target": "leader of postgres", "at": "2s", "restart_after": "0.5s"}
     verdict = run(tmp_path, [store, target("app", env={"DB": "{postgres.url}"})], fault, run_time="7s")
     assert_missed(tmp_path, verdict, "postgres")
+
+
+@extended
+def test_the_port_of_a_server_that_exited_before_it_listened_is_not_outside_the_plan(tmp_path: Path) -> None:
+    script = "echo up; until [ -e loaded ]; do sleep 0.1; done"
+    app = {"kind": "command", "name": "app", "command": ["sh", "-c", script], "ready": "log:up"}
+    host = f"http://127.0.0.1:{free_ports(1)[0]}"
+    verdict = run(tmp_path, [app], task=GET + '; open("loaded", "w").close()', host=host, run_time="60s")
+    assert verdict.exit_code != 0
+    assert verdict.check("targets").evidence["other_destinations"] == []

@@ -18,6 +18,7 @@ from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Examined, p
 from swarmproof.records.measurements.evidence import OTHERS, REDIRECTED
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.run_info import TargetInfo
+from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.run.traffic import BY_OTHER_PROCESS, BY_UDP, BY_UNIX_SOCKET, NOT_LOCAL, UNIX
 
 NAME: Final = "targets"
@@ -93,6 +94,12 @@ def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _
     # A container's published ports may have other numbers for the users than the plan knows.
     knows_addresses = not any(NOT_LOCAL in member.hidden for member in members)
     found.elsewhere = reach.elsewhere if knows_addresses else []
+    exited = {observation.subject for observation in case.observations if observation.kind == EXIT}
+    dead = [member.name for member in members if member.name in exited and not member.addresses]
+    if dead and (local := list(filter(reach.is_local, found.elsewhere))):
+        found.elsewhere = [address for address in found.elsewhere if address not in local]
+        why = "it exited before it was seen to listen"
+        found.not_checked.append(f"whether {_addresses(local)} belongs to {name_some(dead)}: {why}")
     found.outside_calls = [f"{flow.caller} sent data to {flow.address}" for flow in reach.outside_calls()]
 
     if needed := [name for name in missed if name in hit or not any(levels.values())]:
