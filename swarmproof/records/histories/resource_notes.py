@@ -19,6 +19,7 @@ Each is a `resource` event whose value is a dict, and whose "note" is one of:
               before and after the request
     states    {"path", "states": [digest], "live", "deleted"}: in the final read, the members that a deletion changes
               were not all as in a new object; with the numbers of those that were, and of those as in a deleted one
+    initial   {"member", "digest"}: a create has sent this value, which may be that of a deleted object
     race      {"race", "pairs", "tried", "violations", "errors", "example", "why_not", "problem", "lost"}
     left      {"paths": [...]}: swarmproof's own objects that it could not delete
     cleaned   {"paths": [...]}: all that remains after the clean-up of a mixed load; it supersedes "left"
@@ -42,6 +43,7 @@ PARTIAL: Final = "partial"
 LINKS: Final = "links"
 SEEN: Final = "seen"
 STATES: Final = "states"
+INITIAL: Final = "initial"
 RACE: Final = "race"
 LIST: Final = "list"
 LEFT: Final = "left"

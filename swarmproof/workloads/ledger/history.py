@@ -225,6 +225,8 @@ class Narrowed:
     omitted_fields: set[str] = field(default_factory=set)
     #: The steps on its objects before any were left out. Their requests were all inside a block.
     all_steps: list[Step] = field(default_factory=list)
+    #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
+    unproved_edits: Counter[str] = field(default_factory=Counter)
 
 
 @dataclass(slots=True)

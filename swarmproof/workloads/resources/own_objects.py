@@ -120,9 +120,7 @@ class Objects:
         self._values[path] = values
         read = self.read(path, lambda one: one.status == 200)
         if read.status != 200 or not is_object(read.document):
-            late = ", and that all replicas share their data; if new objects appear late, pass within="
-            advice = "check id= and the path" + (late if read.status == 404 else "")
-            raise Unproved("a new object cannot be read as JSON", read, advice)
+            raise Unproved("a new object cannot be read as JSON", read, _advice_for_read(read.status))
         if routes.shows_other(read.document, values) or not self._is_same(reply, read.document):
             raise Unproved("the id leads to another object", read, "check id=")
         self.alive.append(path)
@@ -191,6 +189,15 @@ def delete_current(send: Callable[[Request], Exchange], delete: Request, read: R
     if reply.status in _NEEDS_ETAG and (etag := send(read).etag):
         return send(delete.if_match(etag))
     return reply
+
+
+def _advice_for_read(status: int) -> str:
+    if not status or status >= 500 or status in _BUSY:
+        return "see in the application's log why the read failed"
+    if status in (401, 403):
+        return "check that the login may read this path"
+    late = ", and that all replicas share their data; if new objects appear late, pass within="
+    return "check id= and the path" + (late if status == 404 else "")
 
 
 def _likely_id(reply: Exchange) -> str:

@@ -386,7 +386,7 @@ class _DeleteProver:
         read = objects.read(subject.path, lambda one: one.document != subject.read.document)
         is_reused = read.status == 200 and self._is_another(subject, read)  # under load, the id is given away at once
         if read.status == 200 and not is_reused:
-            self._learn_tombstone(subject, read)
+            self._learn_tombstone(subject, read, control)
         if not (is_reused or read.status in ABSENT or result.shows_absence(read)):
             why = f"{NOT_ABSENT}; {NEEDS_DEADLINE}" if objects.is_pending(reply) else NOT_ABSENT
             result.unproved[DELETE], result.exchanges[DELETE] = f"{why}: {read}", read.transcript()
@@ -402,8 +402,8 @@ class _DeleteProver:
             result.reuses_ids = objects.create().path == subject.path or is_reused
         self._try_second_delete(control)
 
-    def _learn_tombstone(self, subject: Object, read: Exchange) -> None:
-        """A changed state counts only if the deletion of a further object confirms it."""
+    def _learn_tombstone(self, subject: Object, read: Exchange, control: Object) -> None:
+        """A changed state counts only if a further deletion confirms it, and the control object does not show it."""
         result, objects = self._result, self._objects
         change = Change.between(subject.read.document, read.document)
         result.absent_is_empty = read.document is not None and is_empty(read.document)
@@ -412,7 +412,8 @@ class _DeleteProver:
             return
         after = objects.read(spare.path, lambda later: later.document != spare.read.document)
         edited = [result.places[name] for name in result.fields]
-        marks = common_marks(change, Change.between(spare.read.document, after.document), edited)
+        again = Change.between(spare.read.document, after.document)
+        marks = common_marks(change, again, edited, objects.get(control.path).document)
         result.deleted_marker, result.deleted_states = dict(marks.flags), dict(marks.states)
         if result.shows_object(after):
             objects.alive.append(spare.path)

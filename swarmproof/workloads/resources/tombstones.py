@@ -71,16 +71,17 @@ def state_digest(value: Any) -> str:
     return digest_of(token_of(value))
 
 
-def common_marks(first: Change, second: Change, edited: Collection[str]) -> Tombstone:
+def common_marks(first: Change, second: Change, edited: Collection[str], alive: Any) -> Tombstone:
     """Compare the deletion of an object whose places `edited` were updated with that of one created afterwards.
 
     A version, a counter or a time of modification differs between the two before their deletions. A state does not.
+    `alive` is a later read of a live object. It shows the same as they do of anything shared, such as a parent's size.
     """
-    flags, states = dict(first.flags), {}
+    flags, states, shared = dict(first.flags), {}, dict(members(alive))
     for path in sorted(first.states.keys() & second.states.keys()):
         (former, value), (usual, again) = first.states[path], second.states[path]
         may_be_version = not edited and any(map(str.isdigit, str(value)))
-        if may_be_version or (former != usual and path not in edited):
+        if may_be_version or shared.get(path) == again or (former != usual and path not in edited):
             continue
         if not _TIME.search(str(value)):
             if value == again:

@@ -39,6 +39,16 @@ def prove(host, name, *, on_response=()):
         return proof, objects
 
 
+@pytest.mark.parametrize("status", [401, 404, 501])
+def test_the_id_is_blamed_only_if_the_status_allows_it(host, status):
+    def fail_reads(response, **_):
+        if response.request.method == "GET":
+            response.status_code = status
+
+    proof, _ = prove(host, "plain-unread", on_response=[fail_reads])
+    assert (proof.failure_status, "id=" in proof.failure.next_step) == (status, status == 404)
+
+
 @pytest.mark.parametrize(
     ("name", "facts"),
     [

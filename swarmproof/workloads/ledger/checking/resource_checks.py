@@ -21,6 +21,7 @@ from swarmproof.workloads.ledger.checking.acknowledgements import advice_for, wh
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.checker import ResourceChecker
 from swarmproof.workloads.ledger.checking.discrepancies import (
+    LOST,
     LOST_EDITS,
     STALE_READS,
     WRONG_CONTENTS,
@@ -71,6 +72,10 @@ def resource_doubts(audit: Audit) -> Iterator[Uncertainty]:
     elif excuses and not why and any(discrepancy.kind != STALE_READS for discrepancy in discrepancies):
         text = f"objects are missing or differ, but the script may have caused that by sending {min(excuses)}"
         why = Message(text, f'if it removes nothing, add harmless=["{min(excuses)}"]')
+    elif facts.created_as_deleted and not why and any(not found.written for found in audit.of(LOST, LOST_EDITS)):
+        member = facts.created_as_deleted[0]
+        text = f"objects are missing, but the script created some with the {member} of a deleted object"
+        why = Message(text, f"create them with another {member}, or check them with a Ledger")
     if why:
         yield Uncertainty(Cause.UNRELIABLE_RESOURCE, why, discrepancies)
     else:

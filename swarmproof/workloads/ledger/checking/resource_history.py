@@ -50,6 +50,8 @@ class ResourceFacts(Narrowed):
     omissions: set[str] = field(default_factory=set)
     excuses: set[str] = field(default_factory=set)
     doubt: Message | None = None
+    #: The members with which creates have sent the value of a deleted object.
+    created_as_deleted: list[str] = field(default_factory=list)
     #: As `Links.expiries`.
     expiries: dict[str, list[int]] = field(default_factory=dict)
     #: By path, why an object may be lost or wrong although that is not proved.
@@ -58,8 +60,6 @@ class ResourceFacts(Narrowed):
     blind_deletions: list[tuple[int, int] | None] = field(default_factory=list)
     #: Some create has sent a unique text in a checked field, by which a duplicate would be recognized.
     has_unique_creates: bool = False
-    #: By field, the script's acknowledged edits, if the proof has seen none take effect; "" stands for deletions.
-    unproved_edits: Counter[str] = field(default_factory=Counter)
     #: If the load has updates, the fields whose values an update lost in the proof.
     reset_fields: list[str] = field(default_factory=list)
     #: The fields that a mixed load had no time to edit.
@@ -83,6 +83,7 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
     if proof and ledger.within_s is None:
         ledger.steps = Steps(_without_promises(ledger.steps, proof))
     facts.blocked, facts.absences = found[notes.BLOCKED], found[notes.ABSENCE]
+    facts.created_as_deleted = sorted({note["member"] for note in found[notes.INITIAL] if _marks_deletion(note, proof)})
     _restore_frozen_fields(ledger, facts)
     facts.left_behind = [str(path) for note in found[notes.LEFT] for path in note["paths"]]
     _Narrowing(ledger, facts, {note["path"] for note in found[notes.SKIP] if note["what"] == notes.LISTS}).apply(events)
@@ -129,6 +130,16 @@ def _expect_all_edits(facts: ResourceFacts, changes: Iterable[Step]) -> None:
     facts.unproved_edits |= Counter(facts.proof.get("ignored_by_update", ()))
     if edited := {name for step in changes for name, _ in fields_of(step.values)}:
         facts.unedited_fields = [name for name in facts.proof.get("fields", ()) if name not in edited]
+
+
+def _marks_deletion(sent: dict[str, Any], proof: dict[str, Any]) -> bool:
+    """A state that is a checked field does not count, because its objects are known and are released one by one."""
+    checked = {proof.get("places", {}).get(name) for name in proof.get("fields", ())}
+    marks = {place: deleted for place, (_, deleted) in proof.get("deleted_states", {}).items() if place not in checked}
+    flags = proof.get("deleted_marker", {})
+    marks |= {place: digest_of(token_of(not usual)) for place, usual in flags.items() if isinstance(usual, bool)}
+    name = sent["member"].rpartition(".")[2]
+    return any(place.rpartition(".")[2] == name and digest == sent["digest"] for place, digest in marks.items())
 
 
 def _without_promises(steps: Iterable[Step], proof: dict[str, Any]) -> Iterator[Step]:

@@ -10,7 +10,7 @@ import json
 import re
 import secrets
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -20,6 +20,7 @@ import gevent
 
 from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.names import may_be_secret
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.events import EventLog
@@ -31,7 +32,7 @@ from swarmproof.workloads.ledger.request_paths import matches, shape_of
 from swarmproof.workloads.resources.api import ABSENT, Exchange, headers_of
 from swarmproof.workloads.resources.clients import WRITING, Call
 from swarmproof.workloads.resources.declaration import Declaration
-from swarmproof.workloads.resources.documents import MISSING, trait_of, value_at
+from swarmproof.workloads.resources.documents import MISSING, is_token, trait_of, value_at
 from swarmproof.workloads.resources.endpoint import filled_path
 from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login, mail
@@ -41,6 +42,9 @@ from swarmproof.workloads.resources.routes import Matcher, key_of
 from swarmproof.workloads.resources.templates import Placeholder
 from swarmproof.workloads.resources.tombstones import Change, state_digest
 
+#: The values of so many members of creates are noted. One with more values than this is no state.
+_MAX_MEMBERS: Final = 200
+_MAX_STATES: Final = 20
 #: A number, a duration or a date.
 _TIME: Final = re.compile(r"\d[\d:.T+ -]*[a-zZ]?")
 #: A process remembers so many objects and logins. Reads of older objects are not recorded.
@@ -97,6 +101,7 @@ class Observer:
         self._users: WeakKeyDictionary[Any, tuple[str, Login | None]] = WeakKeyDictionary()
         self._logins_sent = 0
         self._in_flight = Counter[str]()
+        self._initial: dict[str, set[str | int]] = defaultdict(set)
         self._parents: set[tuple[str, ...]] = set()
         self._noted: set[tuple[Any, ...]] = set()
 
@@ -312,6 +317,7 @@ class Observer:
             if routes.needs_list and (ids := self._look_up(login, str(ref), scope, body)):
                 ref.assign(key := self._key_of(scope | ids))
             self._remember(key, user, login)
+            self._note_initial_values(body)
             if ids is not None:
                 self._add_aliases(key, scope | ids)
                 self._relations.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
@@ -322,6 +328,17 @@ class Observer:
             if not isinstance(body, dict):
                 self._skip("", notes.NOTHING, "the contents that creates sent in a body that is no JSON object")
         return response
+
+    def _note_initial_values(self, body: Any) -> None:
+        """The proof may find only later that one of them marks an object as deleted."""
+        for member, value in leaves(body):
+            if member not in self._initial and len(self._initial) >= _MAX_MEMBERS:
+                continue
+            known = self._initial[member]
+            if len(known) < _MAX_STATES and isinstance(value, str | int) and value not in known:
+                known.add(value)
+                if not (is_token(value) or may_be_secret(member)):
+                    self.note(notes.INITIAL, member=redact(member), digest=state_digest(value))
 
     def _key_of(self, placeholders: Mapping[str, Any]) -> str:
         return key_of(self._routes.item_path(placeholders))[:MAX_KEY_LENGTH]

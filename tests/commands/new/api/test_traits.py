@@ -30,6 +30,8 @@ BY_HAND = {
     "discarded": (Traits("html", "trash", defect="discarded"), "invalid"),
     "third": (Traits("html", "trash", defect="third-state"), "unknown"),
     "half": (Traits("html", "both", defect="half-discarded"), "unknown"),
+    "born": (Traits(deletion="trash"), "unknown"),
+    "counted": (Traits(deletion="trash", defect="counted"), "valid"),
     "refused": (Traits(status=202), "unknown"),
 }
 

@@ -43,6 +43,7 @@ class Author(MixedLoadUser):
         for resource in BY_HAND:
             for number in range(3):
                 self.write(resource, is_deleted=not number)
+        self.client.post(f"{PREFIX}/born", json={"text": BY_HAND[0].text(), "status": "trash"})
         self.client.post("/damage", json={"users": SETTINGS["users"]})
         Path(f"done-{uuid.uuid4()}").touch()
         gevent.sleep(3600)

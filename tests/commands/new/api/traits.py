@@ -107,7 +107,7 @@ class Collections(Application):
     def add(self, name, sent, load):
         traits, key = self.collections[name], len(self.rows[name]) + 1
         row = {"text": "", "note": "", **sent, "sent": [sent["text"]], "version": 1, "is_alive": True, "load": load}
-        self.rows[name][key] = row
+        self.rows[name][key] = row | {"is_alive": sent.get("status") != "trash"}
         reply = self.document(name, key) if traits.ids == "reply" else {}
         return 201, reply, {"Location": f"{PREFIX}/{name}/{key}"} if traits.ids == "location" else {}
 
@@ -148,6 +148,8 @@ class Collections(Application):
         }
         if traits.deletion == "time" and not row["is_alive"]:
             shown["removed"] += key // 10
+        if traits.defect == "counted":  # no defect: each deletion changes what all objects show of their parent
+            shown["folder"] = {"size": sum(other["is_alive"] for other in self.rows[name].values())}
         if traits.has_copies:
             shown |= {"slug": f"{row['sent'][-1]}-{key}", "history": [{"text": row["sent"][-1]}]}
         return shown
@@ -161,7 +163,7 @@ class Collections(Application):
         rows = [row for row in self.rows[name].values() if row["load"] and row["is_alive"] != is_deleted]
         if defect in ("reverted", "appended"):
             rows = [row for row in rows if len(set(row["sent"][-2:])) == 2]
-        for row in rows[:2] if defect not in ("", "discarded-early") else ():
+        for row in rows[:2] if defect not in ("", "discarded-early", "counted") else ():
             text, earlier = row["text"], row["sent"][-2:][0]
             changes = {
                 "discarded": {"is_alive": False},
