@@ -54,7 +54,11 @@ class Credentials:
         return cls([*values, *_in_data(list(bodies))])
 
     def find(self, text: str) -> list[Span]:
-        spans = [*find_all(text), *self._find_values(text)]
+        return [*find_all(text), *self.find_quoted(text)]
+
+    def find_quoted(self, text: str) -> list[Span]:
+        """Find only these values."""
+        spans = list(self._find_values(text))
         offsets: Sequence[int] = range(len(text) + 1)
         for _ in range(_MAX_ESCAPINGS):
             if not (self.values and _ESCAPE.search(text)):
@@ -74,12 +78,16 @@ class Credentials:
     def _find_values(self, text: str) -> Iterator[Span]:
         yield from self._pieces.find(text)
         for form in self._forms:
-            end = 0
-            while (start := text.find(form, end)) >= 0:
-                end = start + len(form)
-                # The password "pass" must not hide a half of the word "password", which would also reveal it.
-                if is_distinctive(form) or not (text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()):
-                    yield start, end
+            yield from occurrences_of(form, text)
+
+
+def occurrences_of(secret: str, text: str) -> Iterator[Span]:
+    """The password "pass" must not hide a half of the word "password", which would also reveal it."""
+    end = 0
+    while (start := text.find(secret, end)) >= 0:
+        end = start + len(secret)
+        if is_distinctive(secret) or not (text[start - 1 : start].isalnum() or text[end : end + 1].isalnum()):
+            yield start, end
 
 
 def _encodings(value: str) -> Iterator[str]:

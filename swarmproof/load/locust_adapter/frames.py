@@ -1,5 +1,6 @@
 """Recognizes Locust's functions on a stack, where it has no event or attribute to ask."""
 
+import sys
 from os.path import realpath
 from traceback import walk_stack
 from types import FrameType
@@ -14,6 +15,14 @@ _TASK_MODULES: Final = (
     "swarmproof.load.locust_adapter.task_loop",
     "swarmproof.load.locust_adapter.task_counts",
 )
+
+
+def response_of_event() -> Any:
+    """Return the `response` of the request event that Locust is adding to its statistics, if it is."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_code.co_qualname != STATISTICS_LISTENER:
+        frame = frame.f_back
+    return frame.f_locals.get("_kwargs", {}).get("response") if frame else None
 
 
 def is_locusts(frame: FrameType) -> bool:

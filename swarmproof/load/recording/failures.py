@@ -20,7 +20,7 @@ is one line of the table, however often and wherever it happens.
 from collections.abc import Collection
 from typing import Any, Final
 
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.load.recording.servers_words import servers_words, without_numbers
 from swarmproof.protocols.calls.messages import ErrorReply, Refusal
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.measurements import violations
@@ -41,6 +41,10 @@ class RequestFailure(DescribedFailure):
 
     def __str__(self) -> str:
         return self.text
+
+    def as_in_text(self, value: str) -> str:
+        """Internal: return how `text` would show this part of a server's message."""
+        return without_numbers(value)
 
 
 class CheckFailed(RequestFailure):

@@ -33,13 +33,18 @@ _CODE: Final = re.compile(r"""\bcode['"]?[ :=]{1,3}(-?\d{1,5})\b""")
 _known: set[str] = set()
 
 
+def without_numbers(text: str) -> str:
+    """Replace counts and ids with N."""
+    return _NUMBERS.sub(lambda found: found["kept"] or "N", text)
+
+
 def servers_words(text: str, otherwise: str = SERVER_ERROR) -> str:
     """The text as the table shows it; `otherwise` when there is none, or there are too many.
 
     >>> servers_words("etcdserver: request timed out,\\n waited 7001 ms")
     'etcdserver: request timed out, waited N ms'
     """
-    line = _NUMBERS.sub(lambda found: found["kept"] or "N", " ".join(redact(text).split()))
+    line = without_numbers(" ".join(redact(text).split()))
     line = "".join(character if character.isprintable() else "?" for character in line)
     if len(line) > MAX_CHARS:
         code = _CODE.search(line)  # some libraries put it at the end of a long text

@@ -14,6 +14,10 @@ class DescribedFailure(Exception):
     #: The HTTP request of a handshake that was refused.
     sent_head = ""
 
+    def as_in_text(self, value: str) -> str:
+        """Return how `text` would show this part of a server's message."""
+        return value
+
     @property
     def sent_headers(self) -> list[tuple[str, str]]:
         """The request's metadata, in a protocol that has some."""

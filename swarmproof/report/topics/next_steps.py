@@ -5,14 +5,13 @@ import tomllib
 from pathlib import Path
 
 from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS, TRY
-from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
 from swarmproof.report.contents import Contents
 
 
 def completed(step: str, contents: Contents) -> str:
     """Add the arguments of `swarmproof try`, which also takes the place of examples that the report does not have."""
-    if SEE_EXAMPLES in step and not read_examples(contents.run):
+    if SEE_EXAMPLES in step and not contents.failure_examples:
         step = step.replace(SEE_EXAMPLES, SEE_REQUESTS)
     return step.replace(TRY, f"`swarmproof try {shlex.join(try_arguments(contents.info))}`") if TRY in step else step
 

@@ -10,12 +10,19 @@ from swarmproof.load.fleet.processes import worker
 if "REMOTE" in os.environ:
     worker.is_same_directory = lambda *_: False
 
+logins = swarmproof.Ledger("logins", read=lambda _: [])
+
 
 def visit(user):
     client, name = user.client, type(user).__name__
     client.get("/")
     headers = {"Authorization": "Bearer Canary7bearer"}
-    client.post("/login", json={"password": "Canary7password"}, headers=headers, name=f"{name}/login")
+    login = {"password": "Canary7password"}
+    with (
+        logins.write(),
+        client.post("/login", json=login, headers=headers, name=f"{name}/login", catch_response=True) as response,
+    ):
+        response.failure(response.text)
     for number in range(12):
         order = {"note": "Canary7body"} | ({"quantity": 1} if number == 9 else {})
         client.post("/checkout", json=order, name=f"{name}/checkout")

@@ -11,7 +11,10 @@ orders, mails, notes = [{"id": 1, "ref": "old"}], [], {}
 
 class Shop(BaseHTTPRequestHandler):
     def answer(self, body):
+        if self.path == "/later":
+            return 202, {}
         if self.path == "/login":
+            print("welcome", body["password"], flush=True)
             return 200, {"t": "k8Zq3vXw71LmPd92"}
         if self.path == "/checkout":
             if "quantity" not in body:
@@ -25,7 +28,7 @@ class Shop(BaseHTTPRequestHandler):
             notes[f"/notes/{len(notes) + 1}"] = note = body | {"id": len(notes) + 1}
             return 201, note
         if note := notes.get(self.path):
-            notes[self.path] = None if self.command == "DELETE" else note | body
+            notes[self.path] = None if self.command == "DELETE" else note | body | {"frozen": ""}
             return 200, note | body
         if self.path == "/crash":
             print("pool exhausted", flush=True)
@@ -152,6 +155,11 @@ orders = Ledger("orders", read=column("id"), login=log_in)
 Ledger("anonymous", read=column("ref"), follows=orders)
 Ledger("misspelt", read=column("reference"), login=log_in, follows=orders)
 
+def hears(client):
+    yield {}["topic"]
+
+Ledger("deaf", listen=hears, follows=orders, within="100ms")
+
 @invariant
 def is_empty(client):
     assert not client.get("/orders").json()
@@ -183,6 +191,11 @@ class Customer(HttpUser):
             reply.failure("not what I wanted")
 
     @task
+    def blank(self):
+        with self.client.get("/ok/y", catch_response=True) as reply:
+            reply.failure("")
+
+    @task
     def other(self):
         error = OSError("no table")
         events.request.fire(request_type="sql", name="SELECT", response_time=1, response_length=0, exception=error)
@@ -191,6 +204,11 @@ class Checked(swarmproof.FastHttpUser):
     @task
     def crash(self):
         self.client.post("/crash", json={"a": 1})
+
+    @task
+    def insist(self):
+        with self.client.get("/nowhere", catch_response=True) as reply:
+            assert reply.ok
 
 class Codec:
     def encode(self, request_id, payload):
@@ -253,6 +271,20 @@ api.resource("/notes/{id}", create="POST /notes", body={"text": TEXT}, update="P
 
 class Writer(MixedLoadUser):
     api = api
+"""
+OPEN_EDITS = """
+orders = Ledger("orders", read=column("ref"), login=log_in)
+notes = swarmproof.Resource("/notes/{id}", create="POST /notes", fields=["text", "frozen"])
+
+class Customer(HttpUser):
+    @task
+    def edit(self):
+        with orders.write() as ref:
+            self.client.post("/checkout", json={"ref": ref, "quantity": 1})
+        with orders.delete(ref):
+            self.client.post("/later")
+        note = self.client.post("/notes", json={"text": notes.text()}).json()
+        self.client.patch(f"/notes/{note['id']}", json={"frozen": notes.text()})
 """
 PYTEST = """
 def test_first(session):

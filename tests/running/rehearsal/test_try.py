@@ -57,6 +57,9 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
         "forget": ("422", f"script.py:{line}", '{"item": 7}', "field quantity is required"),
         "misread": ("KeyError: 'total'", '"ref": "old"'),
         "reject": ("not what I wanted",),
+        "blank": ("/ok/y",),
+        "insist": ("404", "no such path", "assert reply.ok"),
+        "deaf": ("KeyError: 'topic'", "script.py:"),
         "other": ("SELECT", "no table"),
         "crash": ("500", '{"a": 1}', "oops"),
         "decode": (b"HTTP/1.0".hex(" "), "bad magic"),
@@ -71,6 +74,12 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
     steps = dict(re.findall(r"(?m)^ {0,2}(\w+)(.*(?:\n {5}.*)*)", output))
     assert not [(name, text) for name, texts in causes.items() for text in texts if text not in steps[name]], output
     assert "pool exhausted" in output
+
+
+@pytest.mark.extended
+def test_edits_that_a_run_could_not_check_fail(tmp_path):
+    code, output = try_script(tmp_path, scripts.OPEN_EDITS)
+    assert (code, failed(output)) == (1, {"orders", "notes"}), output
 
 
 @pytest.mark.extended

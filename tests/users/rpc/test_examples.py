@@ -7,10 +7,30 @@ from gevent.pywsgi import WSGIServer
 from locust import constant
 
 from swarmproof import JsonRpcUser
-from swarmproof.load.fleet.recording.exchanges import exchange_of
+from swarmproof.load.fleet.recording.exchanges import QuotedCredentials, RawExchange
 from swarmproof.load.fleet.recording.failure_examples import FailureExamples
+from swarmproof.load.recording.failures import ServerError
 from swarmproof.records.recorder import recorder
 from tests.load.in_process import in_process
+
+
+def exchange_of(request_type, name, exception):
+    raw = RawExchange(request_type, name, exception=exception)
+    return raw.redacted(raw.credentials())
+
+
+def test_the_text_of_a_failure_hides_only_the_credentials_of_its_request():
+    quoted = QuotedCredentials()
+
+    def shown(member, value):
+        error = ServerError(f"no {value} here", 7)
+        error.sent = {"user": "anna", "password": "other", member: value}
+        return str(quoted.hidden_in("login", error))
+
+    assert [shown("user", name) for name in ("peter", "susan")] == ["error 7: no peter here", "error 7: no susan here"]
+    assert {shown("password", value) for value in ("tulip", "daisy", "tulip", "Summer-2024!")} == {
+        "error 7: no *** here"
+    }
 
 
 @pytest.mark.parametrize("server", ["ws"], indirect=True)

@@ -127,6 +127,26 @@ def test_users_wait_until_the_listener_has_subscribed(tmp_path):
 
 
 @pytest.mark.extended
+def test_an_exception_of_a_listener_is_printed_although_nothing_is_missing(tmp_path):
+    script = """
+seen = set()
+
+def stumbles(client):
+    while True:
+        fresh = set(client.get("/").json()) - seen
+        seen.update(fresh)
+        yield from fresh
+        if fresh and fresh == seen:
+            raise KeyError("topic")
+        time.sleep(0.05)
+
+Ledger("mails", follows=orders, within="3s", listen=stumbles)
+"""
+    line = (SCRIPT + script).partition('raise KeyError("topic")')[0].count("\n") + 1
+    assert f"ledger mails: listen= raised KeyError: 'topic' (users.py:{line})" in run(tmp_path, script + USER, 2).output
+
+
+@pytest.mark.extended
 def test_late_writes_count_as_lost(tmp_path):
     script = """
 first_seen = {}

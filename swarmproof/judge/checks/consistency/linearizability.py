@@ -25,7 +25,6 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, 
 NAME = "linearizability"
 
 _KEYS_NAMED = 3
-_NO_OPERATION = SEE_REQUESTS
 
 #: Findings that name the fault are shown before those that only say that something is impossible.
 _TELLING = frozenset({ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN})
@@ -41,7 +40,7 @@ def stale_words(reads: int, oldest_ns: int) -> str:
 def assess(case: Case) -> Assessment:
     if not len(case.history):
         if case.expects_history():
-            finding = Finding.of(NAME, UNKNOWN, "the store was loaded but the history is empty", _NO_OPERATION)
+            finding = Finding.of(NAME, UNKNOWN, "the store was loaded but the history is empty", SEE_REQUESTS)
             return Assessment(NAME, [finding])
         return Assessment.not_applicable(NAME, "no key-value operations in this run")
     skipped = int(case.history.stale.sum())
@@ -100,5 +99,5 @@ def assess_search(case: Case, name: str, result: Linearizability | Sequential, m
             name, UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
         )
     elif not case.linearizability.operations:
-        finding = Finding.of(name, UNKNOWN, "no key-value operation was answered", _NO_OPERATION)
+        finding = Finding.of(name, UNKNOWN, "no key-value operation was answered", SEE_REQUESTS)
     return Assessment(name, [finding], evidence, invalid_keys=invalid, unknown_keys=unknown)

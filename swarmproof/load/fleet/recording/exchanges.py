@@ -3,17 +3,20 @@
 import json
 import re
 from collections.abc import Iterator
+from functools import cached_property
 from typing import Any, Final
 
 from locust.contrib.fasthttp import FastResponse
+from locust.exception import CatchResponseError
 from locust.stats import StatsError
 from requests import Response
 
 from swarmproof.core.redaction import HIDDEN
-from swarmproof.core.redaction.credentials import Credentials
+from swarmproof.core.redaction.credentials import Credentials, occurrences_of
 from swarmproof.core.redaction.logs import MARGIN_BYTES
-from swarmproof.core.redaction.names import is_secret
+from swarmproof.core.redaction.names import is_distinctive, is_secret
 from swarmproof.core.redaction.patterns import hide
+from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.responses import received_body, sent_head
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
@@ -39,6 +42,14 @@ _ID_HEADER: Final = re.compile(r"traceparent|.*(?:request|trace|correlation)-?id
 _CHARSET: Final = re.compile(r"""charset=["']?([\w-]+)""", re.IGNORECASE)
 _ORIGIN: Final = re.compile(r"^\w+://[^/?#]*")
 
+HEX_DIGITS: Final = b"0123456789abcdefABCDEF"
+#: A shorter word would occur in a request by chance.
+_WORD: Final = re.compile(r"[\w-]{4,}")
+#: What precedes a word in a request, such as `password": "`, says which part it is.
+_LABEL_CHARS: Final = 12
+#: Enough for a token of each user of a process.
+_MAX_RESULTS: Final = 20_000
+
 
 class RawExchange:
     """A request and its reply before redaction. `sent` is the payload of a request that is not HTTP."""
@@ -47,8 +58,6 @@ class RawExchange:
         self, request_type: Any, name: Any, response: Any = None, exception: Any = None, sent: Any = None
     ) -> None:
         self._method, self._name, self._failure = str(request_type), str(name), exception
-        #: As in Locust's table.
-        self.error: str = StatsError("", "", exception).to_name().removeprefix(" : ") if exception else ""
         self._request_id, self._target = None, self._name
         if isinstance(exception, DescribedFailure):
             response = exception.received if response is None else response
@@ -57,6 +66,14 @@ class RawExchange:
             self._target = exception.sent_head.split(" ")[1] if exception.sent_head else self._target
         self._response, self._sent = response, sent
         self._is_http = isinstance(response, Response | FastResponse) or hasattr(response, "received_body")
+
+    @cached_property
+    def error(self) -> str:
+        """As in Locust's table, but never blank for a failure."""
+        if not self._failure:
+            return ""
+        text: str = StatsError("", "", self._failure).to_name().removeprefix(" : ")
+        return text if text.strip() else type(self._failure).__name__
 
     @property
     def status(self) -> str:
@@ -90,13 +107,29 @@ class RawExchange:
         failure = self._failure
         return failure.sent_headers or _fields(failure.sent_head) if isinstance(failure, DescribedFailure) else []
 
+    def sent_text(self) -> str:
+        """Return the start of the request in any form. It is much cheaper than `credentials`."""
+        response = self._response
+        if not self._is_http:
+            parts = self._sent, self._target, self._metadata()
+            return repr(parts)[:_PAGE_CHARS] if any(parts) else ""
+        if (sent := getattr(response, "sent_data", b"")) and not response.history:
+            return str(sent[:_PAGE_CHARS], "utf-8", "replace")
+        return "".join(
+            f"{hop.request.url} {_sent_head(hop) or hop.request.headers} {hop.request.body!s:.{_PAGE_CHARS}}"
+            for hop in self._hops()
+        )
+
     def credentials(self) -> Credentials:
         hops = self._hops()
-        return Credentials.of_request(
+        found = Credentials.of_request(
             [self._target, *(str(hop.request.url) for hop in hops)],
             [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
             [self._sent, *(hop.request.body for hop in hops)],
         )
+        if not isinstance(self._failure, DescribedFailure):
+            return found
+        return Credentials([*found.values, *filter(is_distinctive, map(self._failure.as_in_text, found.values))])
 
     def redacted(self, credentials: Credentials, *, is_detailed: bool = False) -> Exchange:
         chars = DETAILED_CHARS if is_detailed else REPLY_CHARS
@@ -127,18 +160,44 @@ class RawExchange:
         )
 
 
-def exchange_of(
-    request_type: Any,
-    name: Any,
-    response: Any = None,
-    exception: Any = None,
-    *,
-    sent: Any = None,
-    is_detailed: bool = False,
-) -> Exchange:
-    """Return the redacted exchange of a request event. `is_detailed` adds the headers and the request's body."""
-    raw = RawExchange(request_type, name, response, exception, sent)
-    return raw.redacted(raw.credentials(), is_detailed=is_detailed)
+class QuotedCredentials:
+    """Hides a request's credentials in the text of its failure, as after `response.failure(response.text)`.
+
+    A search for them costs more than a request, and with an id in each reply every text is new. So its result is
+    reused for texts of the same length that differ only in numbers, or repeat the same parts of their requests.
+    """
+
+    def __init__(self) -> None:
+        #: The quotations by a hash of the repeated words; if there were none, by a hash of their labels or the text.
+        self._results: dict[int, list[str]] = {}
+
+    def hidden_in(self, name: str, error: Any) -> Any:
+        """Return the error that Locust is logging, or a substitute for its table if it quotes a credential."""
+        is_message = isinstance(error, CatchResponseError)
+        text = str(error) if is_message or isinstance(error, str) else repr(error)
+        by_text = hash((name, len(text), text.encode("utf-8", "replace").translate(None, HEX_DIGITS)))
+        if by_text in self._results:
+            return error
+        if len(self._results) >= _MAX_RESULTS:
+            self._results.clear()
+        if not (quotations := self._quotations(text, RawExchange("", "", response_of_event(), error))):
+            self._results[by_text] = quotations
+            return error
+        text = hide(text, [span for quotation in quotations for span in occurrences_of(quotation, text)])
+        return CatchResponseError(text) if is_message else text
+
+    def _quotations(self, text: str, raw: RawExchange) -> list[str]:
+        if not (request := raw.sent_text()):
+            return []
+        words = [word for word in _WORD.findall(text) if word in request]
+        by_labels = hash((len(text), *[request.partition(word)[0][-_LABEL_CHARS:] for word in words]))
+        by_words = hash((by_labels, *words))
+        found = self._results.get(by_words, self._results.get(by_labels))
+        if found is None or not all(map(text.__contains__, found)):
+            spans = raw.credentials().find_quoted(text)
+            found = list({text[start:end] for start, end in spans if start < end})
+            self._results[by_words if found else by_labels] = found
+        return found
 
 
 def _request_line(request: Any, credentials: Credentials) -> str:
@@ -148,8 +207,11 @@ def _request_line(request: Any, credentials: Credentials) -> str:
 
 def _request_headers(response: Any) -> list[tuple[str, str]]:
     """The head as it was sent also has the cookies, ids and defaults that the client added."""
-    head = response.sent_head() if hasattr(response, "sent_head") else sent_head(response)
-    return _fields(head) or _pairs(response.request.headers)
+    return _fields(_sent_head(response)) or _pairs(response.request.headers)
+
+
+def _sent_head(response: Any) -> str:
+    return str(response.sent_head()) if hasattr(response, "sent_head") else sent_head(response)
 
 
 def _fields(head: str) -> list[tuple[str, str]]:

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction.shared_logins import hide_in_logs
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.fleet.recording.exchanges import RawExchange
+from swarmproof.load.fleet.recording.exchanges import HEX_DIGITS, RawExchange
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.locust_adapter.http_clients.responses import received_body
 from swarmproof.records.clock import read_clock
@@ -26,7 +26,6 @@ logger = logging.getLogger("swarmproof.fleet")
 _EXACT, _WITHOUT_NUMBERS, _LENGTH = range(3)
 _MAX_FINGERPRINTS: Final = 32
 _MAX_LENGTHS: Final = 256
-_HEX_DIGITS: Final = b"0123456789abcdefABCDEF"
 #: A known fingerprint is examined again in a later second, with at most this share of the process's CPU time.
 _CPU_SHARE: Final = 0.005
 
@@ -79,7 +78,7 @@ class FailureExamples:
             if known.kind == _EXACT:
                 fingerprint = hash(body) + hash(text)
             elif known.kind == _WITHOUT_NUMBERS:
-                fingerprint = hash(body.translate(None, _HEX_DIGITS)) + len(text)
+                fingerprint = hash(body.translate(None, HEX_DIGITS)) + len(text)
             else:
                 fingerprint = (len(body) + len(text)) % _MAX_LENGTHS
             due_ns = known.due_ns.get(fingerprint)

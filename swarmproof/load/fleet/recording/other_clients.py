@@ -5,6 +5,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from http.client import HTTPException
 from ssl import SSLError
 from types import FrameType
@@ -19,6 +20,7 @@ from requests import Response
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
+from swarmproof.load.fleet.recording.exchanges import QuotedCredentials
 from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
@@ -126,6 +128,7 @@ class LoggedRequests:
     def __init__(self, stats: Any) -> None:
         self._requests: list[tuple[str, int | None, int, int, UserLife | None]] = []
         self._errors: Counter[tuple[str, UserLife | None]] = Counter()
+        self._stats, self._quoted = stats, QuotedCredentials()
         self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
         recorder.gatherers.add(self)
 
@@ -144,7 +147,13 @@ class LoggedRequests:
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
+        rows = self._stats.errors
+        known = len(rows)
         self._log_error(method, row_name, renamed_error(error, name, row_name))
+        if len(rows) > known:
+            row = next(reversed(rows.values()))
+            with suppress(Exception):  # a script's client may report any object
+                row.error = self._quoted.hidden_in(row_name, row.error)
         caller = _recording_caller(sys._getframe(1))
         if caller in {"", "fail_afterwards"}:  # these fire no event
             failure_examples.add(method, name, error)

@@ -440,8 +440,8 @@ class LedgerFinalReader(FinalReader):
             self._proof.stop()
             if journal := Rehearsal.journal:
                 rehearse_reads(self._final_reads(), self._proof, self.phase, journal)
-            else:
-                self._poll(self._final_reads())
+                return
+            self._poll(self._final_reads())
             for name, reader in self._readers.items():
                 if reader.listener and reader.listener.mistake:  # the verdict has it only if messages are missing
                     self.phase.say(f"ledger {name}: {reader.listener.mistake}")

@@ -5,8 +5,9 @@ from typing import TYPE_CHECKING, Final
 import gevent
 
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.records.histories.ledgers import CHANGE, DELETE
 from swarmproof.workloads.ledger.checking.acknowledgements import why_unacknowledged
-from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory
 from swarmproof.workloads.ledger.readers.proof import Proof
 from swarmproof.workloads.ledger.readers.read_writes import histories_of
 
@@ -62,8 +63,24 @@ def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> No
         step.fail(f"the reader does not show {read.outdated[0].key!r} as it was last written or deleted")
     elif repeated := [key for key, copies in snapshot.found.items() if copies > 1]:
         step.fail(f"the reader returned {repeated[0]!r} more than once")
-    elif not (acknowledged or read.required or history.steps or journal.has_failure):
-        if writes.refs or not journal.is_partial:
-            step.fail(why_unacknowledged(writes).text)
+    elif not (acknowledged or read.required or journal.has_failure) and (
+        writes.refs or not (history.steps or journal.is_partial)
+    ):
+        step.fail(why_unacknowledged(writes).text)
+    elif history.resource and (fields := history.resource.unproved_edits):
+        edits = ", ".join(f"edits of {name}" if name else "deletions" for name in fields)
+        step.fail(f"{edits} cannot be checked, because the proof saw none take effect")
+    elif not journal.has_failure and (problem := _why_edits_are_open(history)):
+        step.fail(problem)
     elif acknowledged and not read.required:
         step.note("no write remains that the reader must find", was_tried=False)
+
+
+def _why_edits_are_open(history: LedgerHistory) -> str:
+    """Return "" unless all changes, or all deletions, are indeterminate."""
+    steps = history.resource.all_steps if history.resource else list(history.steps)
+    for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
+        edits = [step for step in steps if step.kind == kind]
+        if edits and all(step.outcome == INDETERMINATE for step in edits):
+            return f"no {noun} was acknowledged or refused: {edits[0].trace}"
+    return ""
