@@ -78,3 +78,21 @@ def test_the_declaration_follows_from_the_status_and_the_reads(kind, status, is_
 def test_an_entry_that_a_refused_deletion_may_have_removed_is_not_lost(status, lost, expected):
     check = check_of([("delete", True)] * 3 + [("delete", False)], status, "refused=", lost)
     assert (check.verdict, check.writes.lost) == expected
+
+
+@pytest.mark.parametrize("kind", ["change", "delete"])
+@pytest.mark.parametrize(
+    ("status", "is_late", "verdict"), [(202, True, "unknown"), (202, False, "invalid"), (200, True, "invalid")]
+)
+def test_a_missing_edit_is_not_lost_if_another_202_took_effect_late(kind, status, is_late, verdict):
+    request = BlockTrace([StoredAttempt("PUT", "/orders", Delivery.ANSWERED, status)]).pack()
+    story, table = Story(), dict.fromkeys(["kept", "first", "queued"], "new")
+    for ref in table:
+        story.write(ref, "new")
+    for ref in ("first", "queued"):
+        getattr(story, kind)(ref, *["paid"] * (kind == "change"), request=request).saw(ref, "new")
+    if is_late and kind == "change":
+        table["first"] = "paid"
+    elif is_late:
+        del table["first"]
+    assert story.check(table).verdict == verdict

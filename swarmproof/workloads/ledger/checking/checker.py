@@ -77,6 +77,7 @@ def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Un
     yield from doubts.of_leader(audit)
     yield from doubts.injected(audit)
     yield from declarations.refused_deletions(audit)
+    yield from declarations.late_edits(audit)
     yield from doubts.missing_setup(audit)
     yield from doubts.unconfirmed_values(audit)
     yield from acknowledgements.undecided_writes(audit)

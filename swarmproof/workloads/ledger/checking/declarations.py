@@ -14,7 +14,15 @@ from swarmproof.records.histories.block_traces import GRPC_OK, NOT_FOUND, BlockT
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.ledgers import CHANGE, DELETE
 from swarmproof.workloads.ledger.checking.audit import Audit
-from swarmproof.workloads.ledger.checking.discrepancies import LOST, LOST_EDITS, Cause, Uncertainty
+from swarmproof.workloads.ledger.checking.discrepancies import (
+    CAME_BACK,
+    LOST,
+    LOST_EDITS,
+    STALE_READS,
+    Cause,
+    Discrepancy,
+    Uncertainty,
+)
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step
 
 #: The client errors of RFC 9110 that concern the login or the choice of server, and not the write.
@@ -65,6 +73,30 @@ def _effects(audit: Audit) -> Iterator[tuple[Step, bool]]:
 
 def _digests(values: Values | None) -> Iterator[tuple[str, str]]:
     return ((name, digest_of(token)) for name, token in fields_of(values))
+
+
+def late_edits(audit: Audit) -> Iterator[Uncertainty]:
+    """A 202 without a deadline is trusted because the proof's took effect at once. A late edit refutes that."""
+    if audit.ledger.within_s is not None:
+        return
+    promised = [found for found in audit.of(STALE_READS, LOST_EDITS, CAME_BACK) if 202 in found.step.trace.statuses]
+    numbers = {key: number for number, key in enumerate(audit.entries.keys)} if promised else {}
+    undeleted = {found.key for found in audit.of(CAME_BACK)}
+
+    def took_effect_later(found: Discrepancy) -> bool:
+        assert audit.edits is not None
+        if found.step.kind == DELETE:
+            return found.key not in undeleted
+        entry, written = audit.entries[numbers[found.key]], (found.field, digest_of(found.written))
+        reads = audit.edits.values.reads_of(entry, numbers[found.key])
+        is_unique = sum(written in _digests(edit.values) for edit in entry.edits()) == 1
+        return is_unique and any(
+            read.call_ns > found.read.call_ns and written in _digests(shown) for read, shown in reads
+        )
+
+    if any(took_effect_later(found) for found in promised if found.kind == STALE_READS):
+        message = Message("an edit that got 202 took effect only later", 'add a deadline such as within="30s"')
+        yield Uncertainty(Cause.LATE_EDIT, message, promised)
 
 
 def refused_deletions(audit: Audit) -> Iterator[Uncertainty]:

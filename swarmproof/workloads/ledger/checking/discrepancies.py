@@ -47,6 +47,7 @@ class Cause(IntEnum):
     NOT_COMPARABLE = auto()
     INJECTED = auto()
     REFUSED_DELETION = auto()
+    LATE_EDIT = auto()
     OUTSIDE_EDIT = auto()
     MISSING_SETUP = auto()
     LOST_WORKER = auto()
