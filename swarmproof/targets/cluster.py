@@ -25,6 +25,7 @@ from swarmproof.targets.kv_client import CALL_TIMEOUT_S, KvConnection, NodeConne
 from swarmproof.targets.leader_watch import ClusterWatch, Leadership
 from swarmproof.targets.network.links import CLIENTS, OTHERS, PEERS, LinkPlan, link_name
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
+from swarmproof.targets.runtime.node import FailedProbe
 from swarmproof.targets.runtime.process import State
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free, require_free
 from swarmproof.targets.stores.systems import LEADER, REPLICATED, SYSTEMS
@@ -40,6 +41,8 @@ class ClusterMember(Member):
     #: The class of the supervisor's connections to it.
     connection_class: ClassVar[type[NodeConnection]] = KvConnection
     host = LOOPBACK
+
+    _failed_probe: FailedProbe | None = None
 
     def __init__(
         self,
@@ -81,7 +84,9 @@ class ClusterMember(Member):
     def wait_ready(self, timeout_s: float = READY_WITHIN_S) -> None:
         """Wait until it answers `status`. Errors: TargetError."""
         try:
-            self.process.wait_until(self.answers, timeout_s, f"answer `status` on port {self.port}")
+            self.process.wait_until(
+                lambda: self.answers() or self._failed_probe, timeout_s, f"answer `status` on port {self.port}"
+            )
         except TargetNotStarted as error:
             if not are_logs_private() and (message := self._configuration_error()):  # it quotes the log
                 raise TargetNotStarted(message) from error
@@ -100,7 +105,9 @@ class ClusterMember(Member):
 
     def answers(self) -> bool:
         with self.connect(STATUS_TIMEOUT_S) as connection:
-            return connection.answers()
+            is_answered = connection.answers()
+            self._failed_probe = connection.failed_probe
+            return is_answered
 
     def probe_health(self) -> str:
         """Its cluster's `wait_until_all_answer` has asked for its status."""

@@ -22,6 +22,7 @@ from swarmproof.protocols.kv import (
     KvStatus,
     Leader,
 )
+from swarmproof.targets.runtime.node import FailedProbe
 
 RECEIVE_BYTES = 64 * 1024
 CALL_TIMEOUT_S = 2.0
@@ -69,6 +70,9 @@ class NodeStatus(NamedTuple):
 class NodeConnection(ABC):
     """One connection to one node, as the supervisor needs it; it connects when first used, and after an error again."""
 
+    #: Why `answers` last returned False.
+    failed_probe: FailedProbe | None = None
+
     def __init__(self, host: str, port: int, timeout_s: float = CALL_TIMEOUT_S) -> None:
         self.host = host
         self.port = port
@@ -100,7 +104,8 @@ class NodeConnection(ABC):
     def answers(self) -> bool:
         try:
             self.node_status()
-        except KvUnavailable:
+        except KvUnavailable as error:
+            self.failed_probe = FailedProbe.from_error(error)
             return False
         return True
 

@@ -23,3 +23,17 @@ def test_the_probe_closes_its_connection_without_a_reset(response, is_ready):
             peer.recv(4_096)
             peer.sendall(b"HTTP/1.1 " + response)
             assert (answer.result(30), peer.recv(1)) == (is_ready, b"")
+
+
+@pytest.mark.parametrize(
+    ("response", "outcome"), [(b"HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n", "404"), (b"-ERR what\r\n", "-ERR what")]
+)
+def test_a_failed_probe_keeps_what_it_got(response, outcome):
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(HttpReady(*listener.getsockname(), "/").probe)
+        with listener.accept()[0] as peer:
+            peer.recv(4_096)
+            peer.sendall(response)
+            failure = answer.result(30)
+    assert not failure
+    assert outcome in failure.outcome + failure.reply

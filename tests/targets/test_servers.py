@@ -104,7 +104,7 @@ def test_a_command_is_ready_when_its_log_says_so(around: Surroundings) -> None:
 
 def test_a_command_that_never_listens_is_stopped_again(around: Surroundings) -> None:
     target = CommandTarget("sleep 300", around, name="mine", ready_within_s=0.2)
-    with pytest.raises(TargetNotReady, match="mine did not accept connections on port"):
+    with pytest.raises(TargetNotReady, match=r"mine did not accept connections on port .* Connection refused"):
         target.start()
     assert target.members[0].process.state is State.EXITED
 
@@ -148,7 +148,7 @@ def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None
     assert re.fullmatch(r"http://127.0.0.1:\d+", target.address)
     target.stop()
     with pytest.raises(
-        TargetNotReady, match=r"did not answer GET http://127.0.0.1:\d+/missing with a status below 400"
+        TargetNotReady, match=r"did not answer GET http://127.0.0.1:\d+/missing with .* status 404 .*DOCTYPE"
     ):
         page_server(around, "/missing", ready_within_s=1.5).start()
 

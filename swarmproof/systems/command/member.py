@@ -7,10 +7,12 @@ from pathlib import Path
 
 from swarmproof.systems.command.binding import loopback_only_ports
 from swarmproof.systems.command.readiness import HttpReady, LogReady, Ready, RunningReady, TcpReady
-from swarmproof.targets.base import LOOPBACK, Context, Member, accepts
+from swarmproof.targets.base import LOOPBACK, Context, Member
 from swarmproof.targets.disks import check_disk
 from swarmproof.targets.runtime.errors import TargetNotStarted
+from swarmproof.targets.runtime.node import FailedProbe
 from swarmproof.targets.runtime.process import describe_log
+from swarmproof.targets.runtime.sockets.loopback import probe_port
 from swarmproof.targets.runtime.sockets.ports import require_free
 
 #: A program may open its loopback listener before the others.
@@ -89,8 +91,8 @@ class CommandMember(Member):
         if self._hub is not None:
             self.process.wait_until(self._is_reachable, 2 * _BOUND_WITHIN_S, "listen on {host}")
 
-    def _is_ready(self) -> bool:
-        return self._is_reachable() and self.answers()
+    def _is_ready(self) -> bool | FailedProbe:
+        return self._is_reachable() and self._probe()
 
     def _is_reachable(self) -> bool:
         """Errors: TargetNotStarted if it keeps listening only on the loopback interface of its namespace."""
@@ -108,6 +110,9 @@ class CommandMember(Member):
         )
 
     def answers(self) -> bool:
+        return bool(self._probe())
+
+    def _probe(self) -> bool | FailedProbe:
         if self._hub is None or self._probed is None:
             return self._passes_probe()
         # Faults do not affect PROBES. A probe of 127.0.0.1 means the program's own loopback interface.
@@ -115,9 +120,9 @@ class CommandMember(Member):
             return self._passes_probe()
         return False
 
-    def _passes_probe(self) -> bool:
+    def _passes_probe(self) -> bool | FailedProbe:
         if isinstance(self._ready, HttpReady):
-            return self._ready.answers()
+            return self._ready.probe()
         if isinstance(self._ready, TcpReady):
-            return accepts(self._ready.host, self._ready.port)
+            return probe_port(self._ready.host, self._ready.port)
         return self.process.pid is not None

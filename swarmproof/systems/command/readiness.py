@@ -9,9 +9,11 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.node import FailedProbe
 
 RUNNING = "running"
 READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'
@@ -36,23 +38,31 @@ class HttpReady(NamedTuple):
     path: str
 
     def answers(self) -> bool:
-        connection = HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)
-        with suppress(OSError, HTTPException), closing(connection):
-            connection.request("GET", self.path)
-            sock = connection.sock
-            with connection.getresponse() as response:
-                _drain(response, sock)
-                return response.status < HTTPStatus.BAD_REQUEST
-        return False
+        return bool(self.probe())
+
+    def probe(self) -> bool | FailedProbe:
+        try:
+            with closing(HTTPConnection(self.host, self.port, timeout=HTTP_ANSWER_WITHIN_S)) as connection:
+                connection.request("GET", self.path)
+                sock = connection.sock
+                with connection.getresponse() as response:
+                    body = _drain(response, sock).decode(errors="replace")
+                    return response.status < HTTPStatus.BAD_REQUEST or FailedProbe(f"status {response.status}", body)
+        except (OSError, HTTPException) as error:
+            return FailedProbe.from_error(error)
 
 
-def _drain(response: HTTPResponse, sock: socket.socket) -> None:
-    """Closing with unread data resets the connection, which crashes the child process of some forking servers."""
-    deadline = time.monotonic() + _BODY_WITHIN_S
+def _drain(response: HTTPResponse, sock: socket.socket) -> bytes:
+    """Read the body, and return enough of its start to redact a quotation.
+
+    Closing with unread data resets the connection, which crashes the child process of some forking servers.
+    """
+    deadline, start = time.monotonic() + _BODY_WITHIN_S, b""
     with suppress(OSError, HTTPException):
         sock.settimeout(_BODY_WITHIN_S)
-        while time.monotonic() < deadline and response.read1(65_536):
-            pass
+        while time.monotonic() < deadline and (data := response.read1(65_536)):
+            start += data[: MARGIN_BYTES - len(start)]
+    return start
 
 
 class LogReady(NamedTuple):

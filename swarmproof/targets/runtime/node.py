@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 from signal import Signals
@@ -99,6 +100,25 @@ class Node(Protocol):
     def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]: ...
     def wait_for_exit(self, timeout_s: float | None = None) -> bool: ...
     def wait_until_reported(self) -> None: ...
+
+
+@dataclass(frozen=True, slots=True)
+class FailedProbe:
+    """A false result of a probe, which a timeout quotes. `reply` is the service's text, not yet redacted."""
+
+    outcome: str
+    reply: str = ""
+
+    def __bool__(self) -> bool:
+        return False
+
+    @classmethod
+    def from_error(cls, error: BaseException) -> "FailedProbe":
+        if isinstance(error, TimeoutError):
+            return cls("no answer in time")
+        if isinstance(error, OSError) and error.strerror:
+            return cls(error.strerror)
+        return cls("an error", str(error) or type(error).__name__)
 
 
 class Runtime(Protocol):

@@ -18,7 +18,7 @@ from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant
 from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
-from swarmproof.targets.runtime.node import Child, Delivery, Node, NodeSpec, Result, Usage
+from swarmproof.targets.runtime.node import Child, Delivery, FailedProbe, Node, NodeSpec, Result, Usage
 from swarmproof.targets.runtime.node import State as State  # noqa: PLC0414
 from swarmproof.targets.runtime.tree import ProcessTree
 
@@ -61,6 +61,11 @@ def describe_log(path: Path, lines: Sequence[str]) -> str:
     if len(lines) > 1:
         return "\n    ".join([f"its log ({path}) ends with:", *lines])
     return f"its log ends with: {lines[0]} ({path})" if lines else f"its log is empty ({path})"
+
+
+def _describe_attempt(probe: FailedProbe) -> str:
+    reply = " ".join(quote_output(probe.reply).split())[:QUOTED_CHARS]
+    return f"the last attempt got: {probe.outcome}" + (f" ({reply!r})" if reply else "")
 
 
 class LocalRuntime:
@@ -233,7 +238,8 @@ class ChildProcess:
                 return result
             if time.monotonic() > deadline:
                 log = describe_log(self.log_path, self.last_lines(1))
-                raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {log}")
+                attempt = f"{_describe_attempt(result)}; " if isinstance(result, FailedProbe) else ""
+                raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {attempt}{log}")
             self._exited.wait(LOOK_AGAIN_S)
 
     def wait_for_line(self, pattern: "re.Pattern[str]", timeout_s: float) -> "re.Match[str]":
