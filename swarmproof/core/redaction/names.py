@@ -76,6 +76,13 @@ def is_secret(name: str, value: str) -> bool:
     return possible and all(looks_random(item.strip()) for item in value.split(","))
 
 
+@lru_cache(maxsize=2048)
+def is_secret_column(name: str) -> bool:
+    """Whether a column of test data holds secrets. One such as `code` or `product_key` usually identifies its row."""
+    found = _SECRET.search(_QUALIFIERS.sub("", " ".join(_WORD.findall(name)).lower()))
+    return found is not None and found[0] != " key" and _classify("_".join(name.split()))[0]
+
+
 def may_be_secret(name: str) -> bool:
     return any(_classify(name))
 

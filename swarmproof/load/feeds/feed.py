@@ -21,6 +21,8 @@ from typing import Any, Self
 from locust import events
 from locust.runners import MasterRunner, WorkerRunner
 
+from swarmproof.core.redaction.names import is_secret_column
+from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
@@ -71,6 +73,9 @@ class Feed:
         if not taken:
             raise FeedUsedUp(f"{self._path.name} is used up")
         row: dict[str, Any] = read_json(taken[0])
+        for name in filter(is_secret_column, row):
+            if isinstance(value := row[name], str):
+                remember_login(value)
         return row
 
     __next__ = next

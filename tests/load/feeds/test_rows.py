@@ -13,6 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof import Feed
+from swarmproof.core.redaction import redact
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 
 ROWS = [{"user": "Jörg", "city": "Köln, Süd"}, {"user": "ann", "city": "Oslo"}]
@@ -225,3 +226,9 @@ def test_a_pipe_is_refused(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "rows.csv")
     with pytest.raises(FeedError, match="pipe or a device"):
         Feed(tmp_path / "rows.csv").next()
+
+
+def test_only_the_secret_columns_of_a_row_are_hidden(tmp_path: Path) -> None:
+    (row,) = rows(tmp_path, "user,Password,API key,product_key\nann-4471,maple 4471,cedar-9023,birch-5518\n")
+    assert row["Password"] == "maple 4471"
+    assert redact("/ann-4471/maple%204471/cedar-9023/birch-5518") == "/ann-4471/***/***/birch-5518"
