@@ -49,6 +49,7 @@ _MAX_REASONS: Final = 8
 MAX_LEFT_BEHIND: Final = 20
 #: A finding quotes so many characters of a race's problem, which may have a response in it.
 _QUOTED: Final = 80
+_AVOID_REASON: Final = "change the script so that most objects get no such request, or check them with a Ledger"
 _BLIND: Final = Message("a DELETE is not known to fail for a missing object", "read each object just before its DELETE")
 
 
@@ -102,10 +103,10 @@ def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Message]:
     if unread and 2 * len(facts.released) <= total:  # deletions count by creates, of which a path may have several
         total = audit.writes.outcomes.count(ACKNOWLEDGED)
     if 2 * (count := min(total, unread + len(facts.released))) > total:
-        released = ((len(keys), why.text) for (what, why), keys in facts.skipped.items() if not what)
-        _, usual = max([(unread, _BLIND.text), *released])
-        text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {usual}"
-        yield Message(text, "keep most objects until the end, or check them with a Ledger", details=text)
+        released = ((len(keys), why) for (what, why), keys in facts.skipped.items() if not what)
+        _, usual = max([(unread, _BLIND), *released], key=lambda reason: (reason[0], reason[1].text))
+        text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {usual.sentence}"
+        yield Message(text, usual.next_step or _AVOID_REASON, details="" if usual.next_step else text)
     if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
         yield Message(f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}")
 

@@ -242,7 +242,7 @@ class _Narrowing:
         elif path and what == notes.REFERRER:
             path.removals.append((is_doubtful, event.call_ns, why))
         elif path and what == notes.OBJECT:
-            self._release(path, why, is_doubtful=is_doubtful)
+            self._release(path, why, str(event.value.get("remedy", "")), is_doubtful=is_doubtful)
         elif path and what == notes.FIELDS:
             self._leave_out(path, Message(why), event.value.get("fields"))
 
@@ -277,8 +277,8 @@ class _Narrowing:
             path.fields -= names
             self._facts.skipped[", ".join(sorted(names)), why].add(path.key)
 
-    def _release(self, path: PathHistory, why: str, *, is_doubtful: bool = False) -> None:
-        self._leave_out(path, Message(why), what="")
+    def _release(self, path: PathHistory, why: str, next_step: str = "", *, is_doubtful: bool = False) -> None:
+        self._leave_out(path, Message(why, next_step), what="")
         self._facts.released.add(path.key)
         if is_doubtful and self._ledger.read and path.final is None and not path.edits(DELETE):
             self._facts.suspects[path.key] = Message(why, "check those with a Ledger")

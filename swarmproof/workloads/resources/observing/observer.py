@@ -424,7 +424,9 @@ class Observer:
         """Note what an edit may change besides the fields that it sends."""
         routes = self._routes
         if not isinstance(body, dict):
-            self._skip(key, notes.OBJECT, f"a {method} had a body that is no JSON object, such as a form or JSON Patch")
+            why = f"a {method} had a body that is no JSON object, such as a form or JSON Patch"
+            step = f"if the API takes JSON, send the {method} with json={{...}}; otherwise use a Ledger"
+            self._skip(key, notes.OBJECT, why, remedy=step)
             return
         ids = [
             value_at(body, path)
