@@ -192,7 +192,9 @@ class _Writer:
                 self._stated.update(found.sentence for found in stated[:1])
             return some_clauses(list(losses.values()), _NAMED)
         if (problem := self._problem(DATA)) and answer.value is Value.NO:
-            text = f"{kept}; the violation is of another kind" if kept else "not counted, but the data is wrong"
+            is_invariant = self._stored.check(problem.check).facts.invariant is not None
+            violation = "an invariant failed" if is_invariant else "the data is wrong"
+            text = f"{kept}; the violation is of another kind" if kept else f"not counted, but {violation}"
             return self._because(text, problem)
         if problem:
             if self._stored.losses and not self._stored.losses.at_least:
