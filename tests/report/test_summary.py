@@ -174,3 +174,13 @@ def test_any_value_of_a_verdict_may_be_damaged(invalid):
 )
 def test_a_pass_with_failures_or_a_busy_generator_has_a_next_step(tmp_path, facts, advice):
     assert advice in answers_in(printed(killed(tmp_path, facts=facts)))["next"]
+
+
+@pytest.mark.parametrize(("tasks", "thinking", "is_noted"), [(3, 3, True), (4, 2, False), (3, 0, False)])
+def test_a_think_time_that_outlasts_the_run_is_noted(tmp_path, tasks, thinking, is_noted):
+    contents = killed(tmp_path)
+    account = {"started": 3, "tasks": {"read": tasks}, "in_first_think_time": thinking}
+    contents.latency.evidence.load.add({"Reader": account})
+    summary = summary_of(contents)
+    assert any("Reader" in remark.text for remark in summary.remarks) == is_noted
+    assert ("wait_time" in summary.next_steps[0]) == is_noted

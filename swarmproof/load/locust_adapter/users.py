@@ -2,12 +2,14 @@
 
 from collections.abc import Callable
 from functools import cache
+from traceback import walk_stack
 from typing import Any, Final
 
 import gevent
 from gevent import getcurrent
 from locust import User
 from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST_STATE_WAITING, TaskSet
+from locust.user.users import PytestUser
 
 from swarmproof.load.locust_adapter import patches
 
@@ -61,6 +63,20 @@ def set_task_set(user: Any, task_set: TaskSet) -> None:
 def set_greenlet(user: Any, greenlet: Any) -> None:
     """Set `user.greenlet` of a user that Locust did not start."""
     user._greenlet = greenlet
+
+
+def has_http_fixture(user_class: type) -> bool:
+    """Whether Locust made the class from a pytest function that takes one of its HTTP sessions."""
+    functions = user_class.functions if issubclass(user_class, PytestUser) else ()
+    return any(name in ("session", "fastsession") for function in functions for name in function.fixturenames)
+
+
+def is_between_tasks(greenlet: Any) -> bool:
+    """Whether a user's greenlet is in the think time after a task, as opposed to any wait within a task."""
+    frames = [frame for frame, _ in walk_stack(greenlet.gr_frame)] if greenlet.gr_frame else []
+    sleeps = [place for place, frame in enumerate(frames) if frame.f_code.co_name == "_sleep"]
+    modules = (frame.f_globals.get("__name__", "") for frame in frames[max(sleeps, default=0) :])
+    return bool(sleeps) and all(name.startswith(("locust.", "swarmproof.load.", "gevent.")) for name in modules)
 
 
 def never_thinks(user_class: Any) -> bool:

@@ -56,6 +56,8 @@ class ClassAccount:
     running: Counter[int] = field(default_factory=Counter)
     #: Includes the users with which Locust replaced others.
     started: int = 0
+    #: The users that were still in the think time after their first task when the load ended.
+    in_first_think_time: int = 0
     ends: Counter[UserEnd] = field(default_factory=Counter)
     #: How often each task was begun; 0 for one that was only declared.
     tasks: Counter[str] = field(default_factory=Counter)
@@ -94,6 +96,7 @@ class ClassAccount:
         entries = {
             "users": {second: [asked, self.running[second]] for second, asked in self.asked.items()},
             "started": self.started,
+            "in_first_think_time": self.in_first_think_time,
             "ends": [[*end, count] for end, count in self.ends.items()],
             "tasks": dict(self.tasks),
             "unrunnable": sorted(self.unrunnable),
@@ -113,6 +116,7 @@ class ClassAccount:
             self.asked[int(second) + shift_s] += int(asked)
             self.running[int(second) + shift_s] += int(running)
         self.started += int(plain.get("started", 0))
+        self.in_first_think_time += int(plain.get("in_first_think_time", 0))
         for second, cause, detail, line, tasks, count in plain.get("ends", ()):
             self.ends[UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))] += int(count)
         for name, count in plain.get("tasks", {}).items():

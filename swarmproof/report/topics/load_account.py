@@ -40,6 +40,14 @@ def load_summary(contents: Contents) -> str:
     return describe_load(*_account(contents), contents.info.load)
 
 
+def classes_with_long_think_time(contents: Contents) -> list[str]:
+    """Return the classes whose users each ran one task, and then waited until the load ended."""
+    if contents.info.load.is_open:
+        return []
+    working = (row for row in _account(contents)[0] if not row.is_holding)
+    return [row.name for row in working if 0 < row.recorded.in_first_think_time == row.recorded.tasks.total()]
+
+
 def connections_summary(contents: Contents) -> str:
     """Sum up the connections if some users hold theirs or listen on them; otherwise ""."""
     latency = contents.with_warm_up or contents.latency

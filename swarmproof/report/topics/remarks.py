@@ -16,6 +16,7 @@ from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
 from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of, with_replies
 from swarmproof.report.topics.generator import busy_seconds_text
+from swarmproof.report.topics.load_account import classes_with_long_think_time
 
 #: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
 _OFTEN: Final = 0.1
@@ -130,6 +131,8 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
     for ruling in explained[:1]:
         more = and_more(len(explained) - 1, before="; ", after=" (--details)")
         yield f"{ruling.sentence}, explained by {ruling.explained_by}{more}"
+    if names := classes_with_long_think_time(contents):
+        yield f"no user of {name_some(names)} began a second task, because the think time outlasted the run"
     yield from contents.warnings
     if was_often_overloaded(contents):
         yield busy_seconds_text(contents.info.load)

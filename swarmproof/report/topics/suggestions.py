@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
@@ -11,6 +12,7 @@ from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.questions import DATA
 from swarmproof.report.contents import Contents
+from swarmproof.report.topics.load_account import classes_with_long_think_time
 from swarmproof.report.topics.recovery import injected, recovery_time
 from swarmproof.report.topics.remarks import was_often_overloaded
 
@@ -23,6 +25,10 @@ def suggestion(contents: Contents, decision: Decision) -> str:
         # The first is in the headline. Failures that no limit covers must not hide behind it.
         failures = [finding for finding in decision.noted[1:] if finding.kind == FAILED_REQUESTS]
         return "; ".join(map(_for_observation, [decision.noted[0], *failures[:1]]))
+    if names := classes_with_long_think_time(contents):
+        return (
+            f"for more than one task per user, shorten the wait_time (in seconds) of {name_some(names)}, or run longer"
+        )
     if was_often_overloaded(contents):
         return f"for reliable response times, {remedy_for_lag(contents.info.load)}"
     return "; ".join([_for_failures(contents), *_unasked(contents, decision)])

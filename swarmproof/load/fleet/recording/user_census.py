@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
+from swarmproof.load.locust_adapter.users import is_between_tasks
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
 from swarmproof.records.recorder import recorder
@@ -58,6 +59,9 @@ class UserCensus:
 
     def stopping(self) -> None:
         self._count_users(_this_second() + 1)
+        for greenlet in self._environment.runner.user_greenlets if self._is_loading else ():
+            if (life := life_of(greenlet)) and life.tasks == 1 and is_between_tasks(greenlet):
+                recorder.evidence.load.classes[life.class_name].in_first_think_time += 1
         self._is_loading = False
 
     def _count_users(self, end_s: int) -> None:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from locust import FastHttpUser, HttpUser
 
 from swarmproof.load.fleet.startup.jobs import STATED_TCP_VARIABLE
+from swarmproof.load.locust_adapter.users import has_http_fixture
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
@@ -155,7 +156,8 @@ def _lacks_port(user_class: type, address: _Address) -> bool:
 
 def _with_scheme_for(user_class: type, address: str, own_host: str | None) -> str:
     """The address of a command is tcp:// or http:// unless its plan says more, whatever protocol it speaks."""
-    schemes = ("http", "https") if is_http(user_class) else getattr(user_class, "schemes", ())
+    speaks_http = is_http(user_class) or has_http_fixture(user_class)
+    schemes = ("http", "https") if speaks_http else getattr(user_class, "schemes", ())
     if os.environ.get(STATED_TCP_VARIABLE) and "tcp" in schemes:
         return address
     preferred = str(own_host).partition("://")[0]

@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from locust import HttpUser, User
+from locust.user.users import PytestUser
 
 from swarmproof import GrpcUser, WebSocketEchoUser
 from swarmproof.load.fleet.distributed.loopback_targets import hosts_of, loopback_ports
@@ -188,3 +189,9 @@ def test_the_load_reaches_the_target_and_not_the_server_that_the_classes_name(wo
         "Grpc:",
         "Mqtt:",
     ]
+
+
+@pytest.mark.parametrize(("fixture", "scheme"), [("session", "http"), ("fastsession", "http"), ("redis", "tcp")])
+def test_a_pytest_function_gets_the_scheme_of_its_fixture(fixture: str, scheme: str) -> None:
+    environment, _ = pointed(user(PytestUser, functions=[SimpleNamespace(fixturenames=[fixture])]))
+    assert environment.host == f"{scheme}://127.0.0.1:7000"
