@@ -119,6 +119,11 @@ class CommandTarget(Target):
     def rows(self) -> list[MemberRow]:
         return [row._replace(address=redact(self._url_of(row.name))) for row in super().rows()]
 
+    def ready_line(self) -> str:
+        """The default tcp:// is left out: it only means that the protocol is unknown, but reads like a host to use."""
+        line = super().ready_line()
+        return line if self._host else line.replace("tcp://", "", 1)
+
     def start(self) -> None:
         self._cancelled.clear()
         for member in self._members:
