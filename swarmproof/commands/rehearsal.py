@@ -51,6 +51,9 @@ def try_(
     task: Annotated[
         str | None, typer.Option(metavar="NAME", help="Run only this task, such as buy or Customer.buy.")
     ] = None,
+    repeat: Annotated[
+        int, typer.Option(metavar="N", min=1, help="Run N users of each class, one after another, before the readers.")
+    ] = 1,
     task_timeout: Annotated[
         str, typer.Option(metavar="TIME", help="Stop a task or hook that takes longer than this.")
     ] = "10s",
@@ -63,7 +66,7 @@ def try_(
     It starts the plan's targets, but injects no faults and gives no verdict. It also takes user classes, `--tags` and
     the locustfile's options. `breakpoint()` works.
 
-    Exit code: 0 if every step passed, otherwise 1.
+    Exit code: 1 if a step failed or none could be tried, otherwise 0.
 
     Example: `swarmproof try plan.toml`, `swarmproof try locustfile.py -H http://127.0.0.1:8000 --task buy -v`
     """
@@ -78,5 +81,5 @@ def try_(
             raise PlanError("--task-timeout must be more than 0")
         overrides = {"host": host, "options": options}
         request = request_for(plan, overrides, context.meta[LAUNCH], opened=context.meta[OPENER](plan))
-        has_passed = rehearse(request, TryOptions(task or "", timeout_s, verbose))
+        has_passed = rehearse(request, TryOptions(task or "", timeout_s, verbose, repeat))
     raise typer.Exit(0 if has_passed else _EXIT_FAILED)

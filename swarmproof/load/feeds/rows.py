@@ -16,6 +16,7 @@ import orjson
 from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.tables import read_table
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.storage.files import read_at
 from swarmproof.records.storage.values import LimitError, read_json
 
@@ -40,10 +41,15 @@ class Rows:
     def __init__(self, path: Path, given: Format) -> None:
         self._file = tempfile.TemporaryFile()  # noqa: SIM115  (lives as long as the rows)
         self._ends = array("Q", [0])
+        #: The line of each row, only in `swarmproof try`.
+        self._lines = array("Q")
+        self._name = path.name
         end = 0
         try:
             with open_text(path, given.encoding) as file:
-                for data in _objects(file, path, given):
+                for line, data in _objects(file, path, given):
+                    if Rehearsal.journal:
+                        self._lines.append(line)
                     self._file.write(data)
                     end += len(data)
                     self._ends.append(end)
@@ -54,7 +60,7 @@ class Rows:
             raise FeedError(f"{path}: its rows cannot be kept in {tempfile.gettempdir()}: {error.strerror}") from None
         if not len(self):
             raise FeedError(f"{path} has no rows")
-        columns = list(read_json(self.read(0)))
+        columns = list(read_json(self._read(0)))
         more = ", ..." if len(columns) > _TOLD_COLUMNS else ""
         logger.info("%s: %d rows with %s%s", path, len(self), ", ".join(columns[:_TOLD_COLUMNS]), more)
 
@@ -63,21 +69,26 @@ class Rows:
 
     def read(self, place: int) -> bytes:
         """One row, as the text of a JSON object."""
+        if self._lines and Rehearsal.journal:
+            Rehearsal.journal.current.add_feed_line(self._name, self._lines[place])
+        return self._read(place)
+
+    def _read(self, place: int) -> bytes:
         start = self._ends[place]
         return read_at(self._file.fileno(), self._ends[place + 1] - start, start)
 
 
-def _objects(file: TextIO, path: Path, given: Format) -> Iterator[bytes]:
+def _objects(file: TextIO, path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
     if path.suffix.lower() in _JSON_SUFFIXES:
         yield from _read_json_lines(file, path)
         return
     for names, row in read_table(file, str(path), given.delimiter, given.columns):
         cells = dict(zip(names, row.cells, strict=False))
         cells.pop("", None)  # empty columns, and the index
-        yield orjson.dumps(cells)
+        yield row.line, orjson.dumps(cells)
 
 
-def _read_json_lines(file: TextIO, path: Path) -> Iterator[bytes]:
+def _read_json_lines(file: TextIO, path: Path) -> Iterator[tuple[int, bytes]]:
     for number, line in enumerate(bounded_lines(file, str(path)), 1):
         if line.isspace():
             continue
@@ -96,4 +107,4 @@ def _read_json_lines(file: TextIO, path: Path) -> Iterator[bytes]:
                 f"{path}, line {number}: each line must be one JSON object {why}; "
                 "`jq -c '.[]' FILE` converts an array, and `jq -c . FILE` a multi-line object"
             )
-        yield data
+        yield number, data

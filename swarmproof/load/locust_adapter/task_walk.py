@@ -19,8 +19,11 @@ _POLL_S: Final = 0.1
 
 
 class Observer(Protocol):
-    def begin(self, name: str) -> None:
+    def begin(self, name: str, function: Any) -> None:
         """A task or a task set's hook begins."""
+
+    def skip_wait(self, seconds: float) -> None:
+        """The think time after a task is skipped."""
 
     def stoppable(self) -> AbstractContextManager[None]:
         """The context of a task or task set, which is left early when a step takes too long."""
@@ -109,15 +112,20 @@ class TaskWalk:
                 self._scheduled.add(name)
             self._execute(task_set, holder, task)
 
+        def sleep_briefly(seconds: float) -> None:
+            if not self._is_in_step:
+                self._observer.skip_wait(seconds)
+            sleep(min(seconds, _POLL_S) if self._is_in_step else 0)
+
         task_set.get_next_task, task_set.execute_next_task = get_next_task, execute_next_task
-        task_set._sleep = lambda seconds: sleep(min(seconds, _POLL_S) if self._is_in_step else 0)
+        task_set._sleep = sleep_briefly
         self._is_in_step = True
         for hook in () if is_root else ("on_start", "on_stop"):
             if getattr(holder, hook) is not getattr(TaskSet, hook):
                 setattr(task_set, hook, partial(self._call_hook, f"{holder.__name__}.{hook}", getattr(task_set, hook)))
 
     def _call_hook(self, name: str, hook: Callable[[], None]) -> None:
-        self._observer.begin(name)
+        self._observer.begin(name, hook)
         hook()
 
     def _execute(self, task_set: Any, holder: type, task: Any) -> None:
@@ -138,7 +146,7 @@ class TaskWalk:
     def _begin(self, holder: type, task: Any) -> None:
         self.begun.add((holder, getattr(task, "__func__", task)))
         self._is_in_step = True
-        self._observer.begin(self._name(holder, task))
+        self._observer.begin(self._name(holder, task), task)
 
     def _order(self, task_set: Any, holder: type) -> Iterator[Any]:
         is_due = partial(self._is_due, holder)

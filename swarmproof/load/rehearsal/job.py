@@ -6,6 +6,8 @@ import gevent
 from locust import events
 
 from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
@@ -59,6 +61,8 @@ class _Listeners:
     def _after_init(self, environment: Any, **_: Any) -> None:
         environment.shape_class, environment.dispatcher_class = None, NoUsers
         environment.parsed_options.run_time = None
+        INTERCEPTORS.append(self._journal.on_http_call)
+        subscribe(lambda _: None)  # interceptors are called only while there is a subscriber
         prepend_listener(events.test_start, self._before_test_start)
 
     def _before_test_start(self, **_: Any) -> None:
@@ -71,7 +75,7 @@ class _Listeners:
             self._users = gevent.spawn(self._run_users)
 
     def _run_users(self) -> None:
-        rehearse_users(self._environment, self._job.task, self._journal, self._job.task_timeout_s)
+        rehearse_users(self._environment, self._job, self._journal)
         self._environment.runner.quit()
 
     def _on_stopping(self, **_: Any) -> None:

@@ -3,6 +3,7 @@
 import contextlib
 import linecache
 import sys
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from numbers import Real
@@ -18,17 +19,25 @@ from swarmproof.core.redaction.shared_logins import hide_in_logs
 from swarmproof.load.fleet.recording.exchanges import RawExchange
 from swarmproof.load.fleet.recording.observers import is_observing
 from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
+from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
+from swarmproof.load.recording.failures import ConnectFailed, SetupFailed
 from swarmproof.load.rehearsal.captures import Capture, Traffic
+from swarmproof.load.rehearsal.variables import values_at
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import Began, Step, write_entry
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.call_log import current_log
 from swarmproof.records.tracking.lineage import lineage
 
 #: A step keeps so many requests, then as many failed ones, and always its latest. The same limits its problems.
 _MAX_REQUESTS: Final = 20
 _MAX_VERBOSE_REQUESTS: Final = 200
+_MAX_FEED_LINES: Final = 5
+#: So many of the latest requests are kept, to show a write that a reader misses.
+_MAX_WRITES: Final = 1_000
+_UNREPORTED: Final = "sent, but never reported: catch_response=True needs a `with` block"
 
 
 @dataclass
@@ -41,6 +50,15 @@ class OpenStep:
     #: Whether further requests are ignored, as those of a reader that polls.
     is_muted: bool = False
     captures: list[Capture] = field(default_factory=list)
+    #: The responses of `catch_response=True` whose with-blocks have not begun.
+    unreported: list[tuple[Any, Capture]] = field(default_factory=list)
+
+    def add_values(self, error: BaseException) -> None:
+        self.result.details = self.result.details or [("where", text) for text in values_at(error)]
+
+    def add_feed_line(self, file: str, line: int) -> None:
+        lines = self.result.feed_lines
+        lines[file] = [*lines.get(file, ()), line][-_MAX_FEED_LINES:]
 
     def fail(self, problem: str) -> None:
         if problem not in self.result.problems and len(self.result.problems) < _MAX_REQUESTS:
@@ -68,6 +86,10 @@ def script_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
     ]
 
 
+def _calling_place() -> str:
+    return next(iter(script_lines(walk_stack(sys._getframe()))), "").partition("  ")[0]
+
+
 class Journal:
     def __init__(self, *, is_verbose: bool) -> None:
         self._is_verbose = is_verbose
@@ -82,6 +104,9 @@ class Journal:
         self._nobody = self._receiver = Actor()
         self._ended: list[OpenStep] = []
         self._secrets: dict[str, None] = {}
+        self._earlier_secrets: list[str] = []
+        self.user_number = 1
+        self._writes: deque[Capture] = deque(maxlen=_MAX_WRITES)
         self._last_failure: object = None
         self._last_violation: Violation | None = None
 
@@ -100,7 +125,7 @@ class Journal:
         """End the step of the current greenlet, and begin its next one."""
         self.end()
         actor = vars(getcurrent()).setdefault("rehearsal_actor", Actor())
-        step = actor.step = OpenStep(Step(owner, name), is_optional)
+        step = actor.step = OpenStep(Step(owner, name, user_number=self.user_number if owner else 1), is_optional)
         write_entry(Began(owner, name))
         return step
 
@@ -117,11 +142,31 @@ class Journal:
         finally:
             self.end()
 
+    def begin_next_users(self) -> None:
+        """`Credentials` holds a limited number of secrets, so those of the new users come first."""
+        self.flush()
+        self._earlier_secrets, self._secrets = Credentials([*self._secrets, *self._earlier_secrets]).values, {}
+        self.user_number += 1
+
+    def sent_with(self, text: str) -> str:
+        """Return the first request of a user that contained this text, redacted; or ""."""
+        capture = next((capture for capture in self._writes if text in capture.raw.sent_text()), None)
+        return capture.redacted(self._credentials([capture])).sent if capture else ""
+
+    def _credentials(self, captures: list[Capture]) -> Credentials:
+        secrets = (secret for capture in captures for secret in capture.secrets())
+        return Credentials([*secrets, *self._secrets, *self._earlier_secrets])
+
     def finish(self) -> None:
         self._close(self._background)
         self.flush()
 
     def _close(self, step: OpenStep) -> None:
+        step.result.feed_lines = dict(step.result.feed_lines)  # its user may take more before it is written
+        for response, capture in step.unreported:
+            if not was_entered(response):
+                self._add(step, capture)
+                step.fail(f"{_UNREPORTED} ({capture.place})")
         self._add_violations(step)
         if step.captures or step.result.problems or step.result.notes or not step.is_optional:
             self.has_failure |= step.result.has_failed
@@ -135,16 +180,17 @@ class Journal:
     def flush(self) -> None:
         ended, self._ended = self._ended, []
         for step in ended:
-            credentials = Credentials(
-                [*(secret for each in step.captures for secret in each.secrets()), *self._secrets]
-            )
+            credentials = self._credentials(step.captures)
             problems, notes = (
                 [safe_text(text, REPLY_CHARS, credentials) for text in texts]
                 for texts in (step.result.problems, step.result.notes)
             )
             host = safe_text(step.result.host, REPLY_CHARS, credentials)
             requests = [each.redacted(Credentials([*each.secrets(), *credentials.values])) for each in step.captures]
-            write_entry(replace(step.result, requests=requests, problems=problems, notes=notes, host=host))
+            details = [(label, safe_text(text, REPLY_CHARS, credentials)) for label, text in step.result.details]
+            write_entry(
+                replace(step.result, requests=requests, problems=problems, notes=notes, host=host, details=details)
+            )
 
     def on_request(
         self, request_type: Any = "", name: Any = "", response: Any = None, exception: Any = None, **event: Any
@@ -154,16 +200,33 @@ class Journal:
         if step.is_muted or (is_observing() and (step is self._background or step.is_optional)):
             return  # the result of a reader in the background appears in its ledger's step
         is_push = getcurrent() is get_hub()
+        if is_push:
+            self._actor.traffic.note_push()
         traffic = Traffic() if is_push else self._actor.traffic.take(is_connect=name == CONNECT)
         raw = RawExchange(request_type, name, response, exception, traffic.payload)
-        place = next(iter(script_lines(walk_stack(sys._getframe()))), "").partition("  ")[0]
+        place = _calling_place()
         took = event.get("response_time")
         took_ms = float(took) if isinstance(took, Real) and not is_push else None
         key = (str(request_type), str(name), raw.status, raw.error, place)
-        self._add(step, Capture(raw, traffic, took_ms, place, is_http, key))
+        capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push)
+        capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)
+        capture.has_failed_setup = isinstance(exception, SetupFailed)
+        self._add(step, capture)
+        if not (is_push or is_observing()) and (request_type != "GET" or current_log() is not None):
+            self._writes.append(capture)
         self._add_violations(step)
         self.has_failure |= bool(exception)
         self.has_activity |= not is_observing()
+
+    def on_http_call(self, _session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
+        """Send the request of an HTTP session, and watch for its with-block if it needs one."""
+        response, step = send(), self.current
+        if arguments.get("catch_response") and not is_observing():
+            raw, place = RawExchange(arguments["method"], arguments["url"], response), _calling_place()
+            capture = Capture(raw, Traffic(), None, place, is_http=True, key=(raw.status, place))
+            waiting = [pair for pair in step.unreported if not was_entered(pair[0])]
+            step.unreported = [*waiting[:_MAX_REQUESTS], (response, capture)]
+        return response
 
     def _add(self, step: OpenStep, capture: Capture) -> None:
         kept, limit = step.captures, _MAX_VERBOSE_REQUESTS if self._is_verbose else _MAX_REQUESTS
@@ -191,6 +254,7 @@ class Journal:
         self.reported.add((place.exception, place.line))
         if not vars(exception).get("is_in_journal"):
             vars(exception)["is_in_journal"] = True
+            self.current.add_values(exception)
             title = ": ".join(filter(None, (place.exception, str(exception))))
             self.current.fail("\n".join([title, *reversed(script_lines(walk_tb(exception.__traceback__)))]))
 
@@ -201,6 +265,7 @@ class Journal:
 
         def noting(*arguments: Any) -> Any:
             self._actor.traffic.payload = payload_of(arguments[-1]) if payload_of else arguments[-1]
+            self._actor.traffic.pushed = b""
             return encode(*arguments)
 
         return noting
@@ -211,11 +276,15 @@ class Journal:
 
         def noting_opening() -> bytes:
             actor.traffic.opening, actor.traffic.greeting = opening(), bytearray()
+            actor.traffic.closing = ""
             return actor.traffic.opening
 
         def noting_data(data: bytes) -> Any:
             self._receiver = actor
             actor.traffic.add(data, is_handshake=not session.ready)
-            return receive(data)
+            messages = receive(data)
+            if reason := getattr(session, "close_reason", ""):
+                actor.traffic.closing = f"close {session.close_code}: {reason}"
+            return messages
 
         session.opening, session.receive_data = noting_opening, noting_data

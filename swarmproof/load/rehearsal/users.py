@@ -1,13 +1,15 @@
 """Takes one user of each class through its hooks and tasks.
 
 The classes start one after another. As in a run, one may depend on another: so the next starts early if a step waits,
-and no user stops before all have run their tasks.
+and no user stops before all have run their tasks. With `--repeat`, all of that happens again with new users.
 """
 
 import contextlib
 import inspect
+import re
 import sys
 import time
+import warnings
 from collections.abc import Iterator
 from functools import partial
 from types import FrameType
@@ -18,8 +20,10 @@ from gevent.event import Event
 from locust import User
 from locust.exception import StopTest, StopUser
 
+from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.fleet.recording.script_exceptions import is_ours, place_of
-from swarmproof.load.locust_adapter.task_lists import unrunnable_functions
+from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskWalk
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
@@ -39,6 +43,15 @@ class ClassRehearsal:
         self.is_selected = self._was_killed = False
         self._began = 0.0
         self._user: Any = None
+        self._unrunnable: set[str] = set()
+        self._feed_lines: dict[str, list[int]] = {}
+        self._is_last = self._lacks_row = False
+
+    @property
+    def may_repeat(self) -> bool:
+        """Whether another user of the class can show anything new."""
+        is_complete = self._class.fixed_count == self._journal.user_number
+        return self._user is not None and not (is_complete or self._is_last or self._lacks_row or self._was_killed)
 
     def wait_while_active(self) -> None:
         """Return when it has run its tasks, or one of its steps is waiting."""
@@ -66,10 +79,11 @@ class ClassRehearsal:
                 step.note("not reached", was_tried=False)
 
     def _remaining(self) -> list[str]:
-        return [] if self._user is None else self._walk.remaining(self._user)
+        return [] if self._user is None or self._lacks_row else self._walk.remaining(self._user)
 
     def _spawn(self, runner: Any) -> bool:
         with self._reporting():
+            self._feed_lines = {}
             self._begin("__init__", is_optional=True)
             (user,) = runner.spawn_users({self._name: 1})
             user.run = lambda: None
@@ -82,8 +96,7 @@ class ClassRehearsal:
             if hasattr(user, "client_class") and (mistake := getattr(user, "mistake", "")):
                 self._journal.current.fail(mistake)
                 return False
-            for name in sorted(unrunnable_functions(user)):
-                self._journal.current.fail(f"Locust cannot run {name}, which is `async def` or contains `yield`")
+            self._unrunnable = unrunnable_functions(user)
             self._user, user.run, user.on_stop = user, self._run_user, partial(self._stop_user, user.on_stop)
             return True
         return False
@@ -91,6 +104,7 @@ class ClassRehearsal:
     def _run_user(self) -> None:
         with self._reporting():
             self._begin("on_start", is_optional=not self._defines("on_start"))
+            self._check_runnable(self._class.on_start)
             self._walk.run(self._user, self._journal.on_exception)
 
     def _stop_user(self, on_stop: Any) -> None:
@@ -103,10 +117,26 @@ class ClassRehearsal:
                 self._journal.current.note(f"the user stopped: {text}")
             elif self._walk.begun:
                 self._journal.current.note(text, was_tried=False)
+            elif self._ends_repeats(end):
+                return  # its `on_stop` would lack the row too
             else:
                 self._journal.current.fail(f"the user stopped before its first task: {text}")
         self._begin("on_stop", is_optional=not self._defines("on_stop"))
+        self._check_runnable(self._class.on_stop)
         on_stop()
+
+    def _ends_repeats(self, error: BaseException) -> bool:
+        """Note it if earlier users have taken all rows of a feed, which is no mistake."""
+        if not (isinstance(error, FeedUsedUp) and self._journal.user_number > 1):
+            return False
+        self._journal.current.note(str(error), was_tried=False)
+        self._lacks_row = True
+        return True
+
+    def _check_runnable(self, function: Any) -> None:
+        if (name := task_name(function)) in self._unrunnable:
+            self._journal.current.fail(f"Locust cannot run {name}, which is `async def` or contains `yield`")
+            warnings.filterwarnings("ignore", f"coroutine '.*{re.escape(name)}' was never awaited")
 
     def _defines(self, hook: str) -> bool:
         module = getattr(inspect.unwrap(getattr(self._class, hook)), "__module__", "")
@@ -118,7 +148,8 @@ class ClassRehearsal:
             with self.stoppable():
                 yield
         except (Exception, SystemExit, gevent.Timeout) as error:
-            self._journal.on_exception(error)
+            if not self._ends_repeats(error):
+                self._journal.on_exception(error)
         finally:
             self._limits.cancel()
             self._journal.end()
@@ -127,9 +158,11 @@ class ClassRehearsal:
         self._limits.cancel()
         step = self._journal.begin(self._name, name, is_optional=is_optional)
         step.result.host, self._began = str(self._class.host or ""), time.monotonic()
+        step.result.feed_lines = self._feed_lines
         self._limits.start(partial(self._on_overdue, step))
 
     def _on_overdue(self, step: OpenStep, frames: list[FrameType]) -> None:
+        self._is_last = True  # each further user would take as long
         limit = f"{self._limits.limit_s:g} s"
         if any(frame.f_code.co_name == "listen" and is_ours(frame) for frame in frames):
             step.note(f"stopped listening after {limit}")
@@ -139,8 +172,12 @@ class ClassRehearsal:
 
     # The observer of its `TaskWalk`.
 
-    def begin(self, name: str) -> None:
+    def begin(self, name: str, function: Any) -> None:
         self._begin(name, is_optional=False)
+        self._check_runnable(function)
+
+    def skip_wait(self, seconds: float) -> None:
+        self._journal.current.result.think_s = float(seconds or 0)
 
     def stoppable(self) -> contextlib.AbstractContextManager[None]:
         return contextlib.suppress(Overdue)
@@ -156,20 +193,28 @@ def next_payload(user: Any) -> None:
     user.client.request(user.next_payload(), user.request_name)
 
 
-def rehearse_users(environment: Any, selected: str, journal: Journal, limit_s: float) -> None:
-    """`selected` is the name of the only task to run, or ""."""
-    limits, greenlets = TimeLimits(limit_s), []
+def rehearse_users(environment: Any, job: TryJob, journal: Journal) -> None:
+    limits = TimeLimits(job.task_timeout_s)
     # Locust keeps the classes of the command line in no particular order.
     in_order = dict.fromkeys([*environment.available_user_classes.values(), *environment.user_classes])
-    classes = [
-        ClassRehearsal(user_class, selected, journal, limits)
-        for user_class in in_order
-        if user_class in environment.user_classes and (user_class.weight or user_class.fixed_count)
-    ]
+    due = [each for each in in_order if each in environment.user_classes and (each.weight or each.fixed_count)]
+    for number in range(job.repeat):
+        if number:
+            journal.begin_next_users()
+        classes = [ClassRehearsal(user_class, job.task, journal, limits) for user_class in due]
+        _run_classes(classes, environment.runner, limits)
+        if not number:
+            _check_selection(classes, job.task, journal)
+        if not (due := [each for each, rehearsal in zip(due, classes, strict=True) if rehearsal.may_repeat]):
+            break
+
+
+def _run_classes(classes: list[ClassRehearsal], runner: Any, limits: TimeLimits) -> None:
+    greenlets = []
     try:
         with limits.enforced():
             for rehearsal in classes:
-                greenlets.append(gevent.spawn(rehearsal.run, environment.runner))
+                greenlets.append(gevent.spawn(rehearsal.run, runner))
                 rehearsal.wait_while_active()
             gevent.wait([rehearsal.has_run_tasks for rehearsal in classes])
             for rehearsal, greenlet in reversed(list(zip(classes, greenlets, strict=True))):
@@ -179,6 +224,9 @@ def rehearse_users(environment: Any, selected: str, journal: Journal, limit_s: f
         gevent.killall(greenlets)
         for rehearsal in classes:
             rehearsal.report_remaining()
+
+
+def _check_selection(classes: list[ClassRehearsal], selected: str, journal: Journal) -> None:
     if not (journal.has_failure or any(rehearsal.is_selected for rehearsal in classes)):
         names = ", ".join(dict.fromkeys(name for rehearsal in classes for name in rehearsal.task_names))
         with journal.step("tasks") as step:

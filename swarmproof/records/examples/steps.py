@@ -25,6 +25,13 @@ class Request:
     is_http: bool = False
     #: Whether its bodies are those of an opening handshake, with their headers.
     is_handshake: bool = False
+    is_push: bool = False
+    #: False if there was no connection to send it on.
+    was_sent: bool = True
+
+    @property
+    def sent(self) -> str:
+        return f"{self.exchange.request} {self.exchange.request_body}".rstrip()
 
 
 @dataclass
@@ -43,6 +50,14 @@ class Step:
     was_tried: bool = True
     #: That of the user class.
     host: str = ""
+    #: Which user of its class ran it, with `--repeat`.
+    user_number: int = 1
+    #: The think time that was skipped after it.
+    think_s: float = 0.0
+    #: By file, the lines of the latest rows that its user took from feeds.
+    feed_lines: dict[str, list[int]] = field(default_factory=dict)
+    #: Labelled data that explains a failure, such as the values of variables. It is as private as a body.
+    details: list[tuple[str, str]] = field(default_factory=list)
 
     @property
     def has_failed(self) -> bool:

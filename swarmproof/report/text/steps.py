@@ -1,6 +1,7 @@
 """The lines of `swarmproof try`."""
 
 from collections.abc import Iterator
+from itertools import zip_longest
 from typing import Final
 
 from swarmproof.records.examples.exchange import page_text
@@ -18,14 +19,18 @@ def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True)
     lines = [] if step.owner else list(step.notes)
     explained = list(step.problems)
     has_failed_request = any(request.exchange.error for request in step.requests)
-    for request in step.requests if step.owner or step.has_failed or is_verbose else ():
-        is_last = request is step.requests[-1]
+    requests = step.requests if step.owner or step.has_failed or is_verbose else []
+    for request, following in zip_longest(requests, requests[1:]):
+        is_last = following is None
         if is_last and step.omitted_requests:
             lines.append(f"... {step.omitted_requests} more requests")
         # An exception or a reader's wrong result usually follows from the latest reply.
         is_suspect = bool(request.exchange.error or (is_last and step.problems and not has_failed_request))
         lines.append(_request_line(request, has_place=is_suspect or is_verbose))
-        if has_bodies and (is_suspect or is_verbose):
+        may_be_reply = request.is_push and following is not None and following.exchange.error
+        if not request.was_sent:
+            lines.append("not sent")
+        elif has_bodies and (is_suspect or may_be_reply or is_verbose):
             lines += _bodies(request, is_verbose=is_verbose)
         error, status = request.exchange.error, request.exchange.status
         has_status = status >= "400" if request.is_http else bool(status and request.exchange.reply)
@@ -36,12 +41,22 @@ def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True)
             explained.append(error)
     for problem in step.problems:
         lines += _labelled("error", problem)
+    if step.has_failed or step.user_number > 1:
+        lines += _circumstances(step, is_verbose=is_verbose, has_bodies=has_bodies)
     lines += step.notes if step.owner else ()
     lines = lines or ["no request" if step.owner else "ok"]
     name = f"  {step.name}" if step.owner else step.name
     if len(name) >= _NAME_WIDTH:
         lines.insert(0, "")
     return [f"{'' if number else name:<{_NAME_WIDTH}} {line}".rstrip() for number, line in enumerate(lines)]
+
+
+def _circumstances(step: Step, *, is_verbose: bool, has_bodies: bool) -> Iterator[str]:
+    for label, text in step.details if has_bodies else ():
+        line = text.replace("\n", " ")  # blanks within a value may be the mistake
+        yield f"{label} {line if is_verbose else _cut(line, _BRIEF_CHARS)}"
+    for file, numbers in step.feed_lines.items():
+        yield from _labelled("feed", f"{file}, line{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers))}")
 
 
 def _request_line(request: Request, *, has_place: bool) -> str:
@@ -64,7 +79,10 @@ def _bodies(request: Request, *, is_verbose: bool) -> Iterator[str]:
 
 
 def _brief(text: str, chars: int = _BRIEF_CHARS) -> str:
-    line = " ".join(text.split())
+    return _cut(" ".join(text.split()), chars)
+
+
+def _cut(line: str, chars: int) -> str:
     return line if len(line) <= chars else f"{line[:chars]}…"
 
 

@@ -13,6 +13,7 @@ from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Fini
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.steps import step_lines
+from swarmproof.running.rehearsal.tally import Tally
 
 #: Of the script's output in one step, which may be an endless loop.
 _MAX_SCRIPT_LINES: Final = 100
@@ -26,8 +27,10 @@ class StepOutput(ScriptOutput):
         self._log, self._printer, self._is_verbose = log, printer, is_verbose
         os.mkfifo(pipe, 0o600)
         self._commands_fd = os.open(pipe, os.O_RDWR)
-        self._offset = self._script_lines = self.tried = self.untried = 0
-        self._owner = ""
+        self._offset = self._script_lines = 0
+        self.tally = Tally()
+        self._heading = ""
+        #: The failed steps that were shown.
         self.failed: list[Step] = []
         self.latest: Began | None = None
         self.is_finished = self.is_debugged = self._is_closed = False
@@ -68,12 +71,13 @@ class StepOutput(ScriptOutput):
         self.silence.restart()
 
     def _show_step(self, step: Step) -> None:
+        if not (self.tally.add(step) or self._is_verbose):
+            return
+        step = self.tally.with_comparison(step)
         lines = step_lines(step, is_verbose=self._is_verbose, has_bodies=not are_logs_private())
-        heading = [step.owner] if step.owner not in ("", self._owner) else []
-        self._printer.evidence("\n".join([*heading, *lines]))
-        self._owner = step.owner
-        self.tried += step.was_tried or step.has_failed
-        self.untried += not (step.was_tried or step.has_failed)
+        heading = step.owner if step.user_number == 1 else f"{step.owner}, user {step.user_number}"
+        self._printer.evidence("\n".join(lines if heading in ("", self._heading) else [heading, *lines]))
+        self._heading = heading
         if step.has_failed:
             self.failed.append(step)
 

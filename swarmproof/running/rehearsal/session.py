@@ -40,6 +40,7 @@ class TryOptions(NamedTuple):
     task: str
     task_timeout_s: float
     is_verbose: bool
+    repeat: int
 
 
 class _Printer(Printer):
@@ -55,7 +56,8 @@ class _Printer(Printer):
 
 
 def rehearse(request: RunRequest, options: TryOptions) -> bool:
-    """Try a plan, print its steps, and return whether all passed. Raises the same errors as `supervise`."""
+    """Try a plan, print its steps, and return whether some passed and none failed. Raises the errors of `supervise`."""
+    run_time_s = request.plan.load.run_time
     request = _without_load(request, is_verbose=options.is_verbose)
     resolved = resolve(request, Printer())
     folder = Path(tempfile.mkdtemp(prefix="swarmproof-try-")).resolve()
@@ -76,11 +78,14 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
             if supervisor is not None:
                 supervisor.close()
             shutil.rmtree(folder, ignore_errors=True)
-    steps = f"{output.tried} step{'s' * (output.tried != 1)}"
-    passed = f"{steps} passed" + (f", and {output.untried} could not be tried" if output.untried else "")
-    names = ", ".join(dict.fromkeys(step.name for step in output.failed))
-    printer.evidence(f"{len(output.failed)} of {steps} failed: {names}" if output.failed else passed)
-    return bool(output.tried) and not output.failed
+    tally = output.tally
+    for line in tally.lines(options.repeat, run_time_s):
+        printer.evidence(line)
+    steps = f"{len(tally.tried)} step{'s' * (len(tally.tried) != 1)}"
+    passed = f"{steps} passed" + (f", and {tally.untried} could not be tried" if tally.untried else "")
+    names = ", ".join(dict.fromkeys(name for _, name in tally.failed))
+    printer.evidence(f"{len(tally.failed)} of {steps} failed: {names}" if tally.failed else passed)
+    return bool(tally.tried) and not tally.failed
 
 
 def _without_load(request: RunRequest, *, is_verbose: bool) -> RunRequest:

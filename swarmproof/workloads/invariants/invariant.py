@@ -20,7 +20,7 @@ from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, Fina
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions
-from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
 from swarmproof.records.run.run_info import InvariantOutcome, RunInfo, read_run_info, update_run_info
@@ -242,6 +242,7 @@ class _Evaluation:
         except Exception as error:
             outcome = VIOLATED if client.has_begun and isinstance(error, AssertionError) else UNDECIDED
             message = problem_of(error)
+            note_exception(error)
         else:
             if result is None and not __debug__:
                 return UNDECIDED, Message("Python runs with -O, which removes assertions")

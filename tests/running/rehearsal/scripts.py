@@ -28,6 +28,7 @@ class Shop(BaseHTTPRequestHandler):
             notes[f"/notes/{len(notes) + 1}"] = note = body | {"id": len(notes) + 1}
             return 201, note
         if note := notes.get(self.path):
+            body = dict(body)
             notes[self.path] = None if self.command == "DELETE" else note | body | {"frozen": ""}
             return 200, note | body
         if self.path == "/crash":
@@ -162,7 +163,8 @@ Ledger("deaf", listen=hears, follows=orders, within="100ms")
 
 @invariant
 def is_empty(client):
-    assert not client.get("/orders").json()
+    rows = client.get("/orders").json()
+    assert not rows
 
 @events.test_stop.add_listener
 def tidy(**_):
@@ -196,6 +198,14 @@ class Customer(HttpUser):
             reply.failure("")
 
     @task
+    def unreported(self):
+        self.client.get("/ok/z", catch_response=True)
+
+    @task
+    async def awaits(self):
+        pass
+
+    @task
     def other(self):
         error = OSError("no table")
         events.request.fire(request_type="sql", name="SELECT", response_time=1, response_length=0, exception=error)
@@ -204,6 +214,10 @@ class Checked(swarmproof.FastHttpUser):
     @task
     def crash(self):
         self.client.post("/crash", json={"a": 1})
+
+    @task
+    def uncounted(self):
+        self.client.get("/ok/w", catch_response=True)
 
     @task
     def insist(self):
@@ -228,6 +242,30 @@ class Socket(swarmproof.SocketIOUser):
     @task
     def shake(self):
         self.client.emit("hello")
+"""
+REPEATED = """
+open("people.csv", "w").write("field,password\\n\\n" + "quantity,hunter2a\\namount,hunter2b\\n" * 3)
+people = swarmproof.Feed("people.csv")
+orders = Ledger("orders", read=lambda client: column("ref")(client)[:3], login=log_in)
+
+class Customer(HttpUser):
+    wait_time = constant(7200)
+
+    def on_start(self):
+        self.row = people.next()
+        log_in(self.client)
+
+    @task
+    def buy(self):
+        with orders.write() as ref:
+            self.client.post("/checkout", json={"ref": ref, self.row["field"]: 1, "password": self.row["password"]})
+
+class Guest(HttpUser):
+    tasks = [visit("guest")]
+
+class Admin(HttpUser):
+    fixed_count = 2
+    tasks = [visit("admin")]
 """
 ENDLESS = """
 class Stuck(HttpUser):
@@ -285,6 +323,15 @@ class Customer(HttpUser):
             self.client.post("/later")
         note = self.client.post("/notes", json={"text": notes.text()}).json()
         self.client.patch(f"/notes/{note['id']}", json={"frozen": notes.text()})
+"""
+FORM_EDITS = """
+notes = swarmproof.Resource("/notes/{id}", create="POST /notes", fields=["text"])
+
+class Customer(HttpUser):
+    @task
+    def edit(self):
+        note = self.client.post("/notes", json={"text": notes.text()}).json()
+        self.client.patch(f"/notes/{note['id']}", json=[["text", notes.text()]])
 """
 PYTEST = """
 def test_first(session):

@@ -63,17 +63,29 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
         "other": ("SELECT", "no table"),
         "crash": ("500", '{"a": 1}', "oops"),
         "decode": (b"HTTP/1.0".hex(" "), "bad magic"),
-        "shake": ("GET /socket.io/", "404"),
+        "shake": ("GET /socket.io/", "404", "not sent"),
         "orders": ("'1'", '"ref": "old"'),
         "anonymous": ("401", "who are you?"),
-        "misspelt": ("KeyError: 'reference'", '"ref": "old"'),
-        "is_empty": ("assert not",),
+        "misspelt": ("KeyError: 'reference'", "['id', 'ref']", '"ref": "old"'),
+        "is_empty": ("assert not", "rows = [{'id': 1, 'ref': 'old'}"),
+        "unreported": ("/ok/z", "catch_response"),
+        "uncounted": ("/ok/w", "catch_response"),
+        "awaits": ("async def",),
         "tidy": ("ZeroDivisionError",),
     }
     assert (code, failed(output)) == (1, set(causes)), output
     steps = dict(re.findall(r"(?m)^ {0,2}(\w+)(.*(?:\n {5}.*)*)", output))
     assert not [(name, text) for name, texts in causes.items() for text in texts if text not in steps[name]], output
     assert "pool exhausted" in output
+
+
+@pytest.mark.extended
+def test_repeated_users_show_bad_rows_and_missed_writes(tmp_path):
+    code, output = try_script(tmp_path, scripts.REPEATED, "--repeat", "9")
+    assert (code, failed(output)) == (1, {"buy", "orders"}), output
+    assert [served(tmp_path).count(path) for path in ("/checkout", "guest", "admin")] == [6, 9, 2]
+    once = ('"amount"', "/ok/guest", "people.csv, line 4", "3 of 6 times", "write 3: POST", "write 2: POST", "exceeds")
+    assert [text for text in once if output.count(text) != 1] == [], output
 
 
 @pytest.mark.extended
@@ -96,9 +108,10 @@ def test_endless_steps_are_stopped_and_named(tmp_path):
         (scripts.HEALTHY, ["--task", "unknown"], 1, "init test_start test_stop"),
         (scripts.PYTEST, ["-H", "http://127.0.0.1:{shop.port}"], 1, "first second"),
         (scripts.RESOURCE, [], 0, "/notes /notes/1 /notes/1"),
+        (scripts.FORM_EDITS, [], 1, "/notes /notes/1"),
         ("class Idle(User):\n    tasks = [lambda user: None]\nopen('served', 'w')", [], 1, ""),
     ],
-    ids=["selected", "unknown", "pytest", "resource", "idle"],
+    ids=["selected", "unknown", "pytest", "resource", "unchecked", "idle"],
 )
 def test_what_runs(tmp_path, script, arguments, code, paths):
     exit_code, output = try_script(tmp_path, script, *arguments)

@@ -85,6 +85,8 @@ class TryJob(LoadJob):
     task: str = ""
     task_timeout_s: float = 0.0
     is_verbose: bool = False
+    #: The number of users of each class.
+    repeat: int = 1
     #: The named pipe from which the debugger reads.
     commands_pipe: str = ""
 

@@ -32,3 +32,8 @@ def script_result(response: Any) -> bool | None:
     """True after `success()`, False after `failure()`, otherwise None."""
     result = response._manual_result
     return None if result is None else result is True
+
+
+def was_entered(response: Any) -> bool:
+    """Whether its with-block has begun. Without one, the request is never reported."""
+    return bool(getattr(response, "_entered", True))

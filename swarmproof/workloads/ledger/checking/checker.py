@@ -29,6 +29,8 @@ class ResourceChecker:
     doubts: Callable[[Audit], Iterator[Uncertainty]]
     #: Returns the ledger's check with its amendments, followed by further ones.
     checks: Callable[[Audit, Conclusion, Assessment], list[Assessment]]
+    #: For `swarmproof try`: why a run could not pass, and what it would leave out.
+    preview: Callable[[str, LedgerHistory], tuple[list[Message], list[Message]]]
 
 
 class LedgerChecker(Checker):

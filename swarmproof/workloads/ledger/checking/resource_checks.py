@@ -99,16 +99,29 @@ def _unchecked_objects(audit: Audit, facts: ResourceFacts) -> Iterator[Message]:
     if facts.suspects:
         path, why = min(facts.suspects.items())
         yield why.with_prefix(f"{plural(len(facts.suspects), 'object')} may be lost or wrong, such as {redact(path)}: ")
-    unread, total = deleted_unread(facts, audit.asked), len(set(filter(None, audit.writes.ids)))
+    yield from _mostly_unchecked(audit.ledger, facts, deleted_unread(facts, audit.asked))
+    if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
+        yield Message(f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}")
+
+
+def _mostly_unchecked(ledger: LedgerHistory, facts: ResourceFacts, unread: int) -> Iterator[Message]:
+    total = len(set(filter(None, ledger.writes.ids)))
     if unread and 2 * len(facts.released) <= total:  # deletions count by creates, of which a path may have several
-        total = audit.writes.outcomes.count(ACKNOWLEDGED)
+        total = ledger.writes.outcomes.count(ACKNOWLEDGED)
     if 2 * (count := min(total, unread + len(facts.released))) > total:
         released = ((len(keys), why) for (what, why), keys in facts.skipped.items() if not what)
         _, usual = max([(unread, _BLIND), *released], key=lambda reason: (reason[0], reason[1].text))
         text = f"{grouped(count)} of {plural(total, 'object')} could not be checked: {usual.sentence}"
         yield Message(text, usual.next_step or _AVOID_REASON, details="" if usual.next_step else text)
-    if facts.plan.get("has_list") and (not facts.listing or facts.listing["problem"]):
-        yield Message(f"the list could not be read: {facts.listing.get('problem', 'the run ended before')}")
+
+
+def _preview(name: str, ledger: LedgerHistory) -> tuple[list[Message], list[Message]]:
+    """Blind deletions are only listed: their share in a run depends on the weights, which `try` ignores."""
+    facts = ledger.resource
+    assert isinstance(facts, ResourceFacts)
+    obstacles = [facts.doubt] if facts.doubt else list(_mostly_unchecked(ledger, facts, 0))
+    parts = _left_out(name, facts, facts.blind_deletions.count(None)) if facts.proof else ()
+    return obstacles, [*parts, *map(Message, sorted(facts.omissions))]
 
 
 def resource_checks(audit: Audit, conclusion: Conclusion, check: Assessment) -> list[Assessment]:
@@ -362,4 +375,4 @@ def _untried(name: str, shortage: str, result: Mapping[str, Any]) -> Observation
     return Observation(notes.UNTRIED_RACE, name, brief, next_step=problem.next_step, details=f"{text} ({problem.text})")
 
 
-CHECKER: Final = ResourceChecker(resource_doubts, resource_checks)
+CHECKER: Final = ResourceChecker(resource_doubts, resource_checks, _preview)

@@ -12,7 +12,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.observers import bypass_faults
-from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
@@ -116,6 +116,7 @@ class FinalRead:
             elif not self._problem:
                 self._failing_since = began
             self._problem = problem_of(error)
+            note_exception(error)
             self._may_repeat &= not self._agreeing  # the repetitions may have met a rate limit
             patience_s = max(RECOVERY_S, self._within_s) if self.reader.is_proved else UNPROVED_S
             is_hopeless = isinstance(error, BrokenReader) or time.monotonic() - self._failing_since > patience_s

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Final
 
 import gevent
 
+from swarmproof.core.features import FEATURES
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
 from swarmproof.records.histories.ledgers import CHANGE, DELETE
 from swarmproof.workloads.ledger.checking.acknowledgements import why_unacknowledged
@@ -49,6 +50,12 @@ def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> No
         summary += f"; the reader found {len(snapshot.found) + len(snapshot.stored)}"
     step.note(summary, was_tried=bool(read.required))
     journal.has_activity |= bool(acknowledged)
+    if history.resource:
+        obstacles, parts = FEATURES["resource-checker"].preview(step.result.name, history)
+        for obstacle in obstacles:
+            step.fail(obstacle.text)
+        if not obstacles:
+            step.result.notes += (f"a run would not check {part.text}" for part in parts)
     if problem := read.error or (listener and listener.mistake):
         step.fail(problem)
     elif missing := [write for write in read.required if not snapshot.has(write)]:
@@ -57,6 +64,7 @@ def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> No
         step.fail(
             f"the reader did not find {len(missing)} of {len(read.required)} acknowledged writes, such as {example}"
         )
+        _compare_writes(read, journal)
         if first.key in snapshot.stored:
             step.fail(f"lookup= returned {snapshot.stored[first.key]!r}, which is not its ref")
     elif read.outdated:
@@ -72,8 +80,20 @@ def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> No
         step.fail(f"{edits} cannot be checked, because the proof saw none take effect")
     elif not journal.has_failure and (problem := _why_edits_are_open(history)):
         step.fail(problem)
-    elif acknowledged and not read.required:
+    elif acknowledged and not (read.required or step.result.problems):
         step.note("no write remains that the reader must find", was_tried=False)
+
+
+def _compare_writes(read: "FinalRead", journal: "Journal") -> None:
+    """Show the first write that the reader missed, and the next that it found, or else the one before."""
+    writes = sorted(read.required, key=lambda write: write.at_ns)
+    are_found = [read.snapshot.has(write) for write in writes]
+    missed = are_found.index(False)
+    found = next((place for place in range(missed, len(writes)) if are_found[place]), missed - 1)
+    for label, place in (("missed", missed), ("found ", found)):
+        if place >= 0:
+            sent = journal.sent_with(writes[place].ref) or repr(writes[place].key)
+            journal.current.result.details.append((f"{label} write {place + 1}:", sent))
 
 
 def _why_edits_are_open(history: LedgerHistory) -> str:

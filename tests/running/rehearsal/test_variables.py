@@ -1,0 +1,34 @@
+"""The values that `swarmproof try` shows for a statement that raised."""
+
+import runpy
+
+import pytest
+
+from swarmproof.load.rehearsal.variables import values_at
+
+HEAD = """
+class Thing:
+    size = property(lambda self: exit("a property was called"))
+    __repr__ = lambda self: exit("__repr__ was called")
+thing, shown, count, login, loop = Thing(), {"a": "10"}, 10, {"password": "hunter2"}, []
+thing.name = "x"
+loop.append(loop)
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        ("assert (shown['a']\n == count)", {"shown['a'] = '10'", "shown = {'a': '10'}", "count = 10"}),
+        ("if shown['b']:\n count", {"shown has the keys ['a']", "shown = {'a': '10'}"}),
+        ("assert not thing.name and thing.size", {"thing.name = 'x'"}),
+        ("things = [thing]\nassert not things", {"things = [<Thing>]"}),
+        ("assert not login['password']", {"login['password'] = ***", "login = {'password': ***}"}),
+        ("assert all(not count for count in loop)", {"loop = [[[[<list>]]]]"}),
+    ],
+)
+def test_stored_values_are_shown_without_running_the_script(tmp_path, statement, expected):
+    (script := tmp_path / "script.py").write_text(HEAD + statement)
+    with pytest.raises((AssertionError, KeyError)) as raised:
+        runpy.run_path(str(script))
+    assert set(values_at(raised.value)) == expected
