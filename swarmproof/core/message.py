@@ -1,5 +1,6 @@
 """What went wrong and what to do about it, for code that cannot yet say what that means for the verdict."""
 
+import math
 from dataclasses import dataclass
 from typing import Final, NoReturn
 
@@ -9,6 +10,27 @@ SEE_REQUESTS: Final = f"run {TRY} to see each request with its reply or error"
 SEE_READS: Final = f"run {TRY} to see what the readers and invariants get"
 #: For failures that may need the load or a fault, so that a single user would not repeat them.
 SEE_EXAMPLES: Final = "see the examples of the failures in the report"
+#: With three failures expected, the chance of seeing none is below 5%.
+_EXPECTED_FAILURES: Final = 3
+#: The suggested command should still end within seconds.
+_MAX_REPEAT: Final = 100
+
+
+def try_repeatedly(share: float) -> str:
+    """Return `TRY` with enough users to repeat what happened to this share of the requests or writes."""
+    if share >= 1:
+        return TRY
+    users = math.ceil(_EXPECTED_FAILURES / share) if share > 0 else _MAX_REPEAT
+    return f"`swarmproof try --repeat {min(users, _MAX_REPEAT)}`"
+
+
+def see_failures(share: float, *, has_faults: bool) -> str:
+    """Return the next step if this share of the requests failed. `try` cannot repeat what a fault caused."""
+    return (
+        SEE_EXAMPLES
+        if has_faults
+        else f"{SEE_EXAMPLES}, or run {try_repeatedly(share)} to see what failing requests send"
+    )
 
 
 @dataclass(frozen=True, slots=True)

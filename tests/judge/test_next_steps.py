@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from swarmproof.core.message import try_repeatedly
 from swarmproof.judge.answers import decide
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import GENERATOR_TROUBLE, LAG, NO_SUCCESS, THRESHOLDS, UNREAD_DATA
@@ -88,3 +89,17 @@ def test_an_exit_that_ends_the_run_keeps_its_diagnosis(tmp_path):
     shop.run.write_json("run.json", {"harness_problems": ["app died"], "unexpected_deaths": ["app died"]})
     append_observation(shop.run, Observation(EXIT, "app", "app died", next_step="stay"))
     assert shop.judge().decision.next_steps == ["stay"]
+
+
+@pytest.mark.parametrize(("share", "ending"), [(1, "try`"), (0.25, " 12`"), (1e-6, " 100`")])
+def test_a_rarer_failure_needs_more_users_up_to_a_limit(share, ending):
+    assert try_repeatedly(share).endswith(ending)
+
+
+def test_a_loss_without_a_fault_leads_to_repeated_tries(tmp_path):
+    shop = Shop(tmp_path)
+    shop.run.write_json("run.json", supervised("/shop/a.py"))
+    shop.write("abcd")
+    shop.read("abc")
+    summary = summary_of(read_contents(shop.run, shop.judge()))
+    assert f"`swarmproof try a.py -H {HOST} --repeat 12`" in summary.next_steps[0]

@@ -7,8 +7,11 @@ from xml.etree import ElementTree
 import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
-from swarmproof.judge.answers import Value
+from swarmproof.judge.answers import Value, decide
+from swarmproof.judge.finding import Finding
 from swarmproof.judge.judging import verdict_of
+from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
+from swarmproof.judge.questions import NOTED
 from swarmproof.judge.verdict import Check, Examined, Verdict
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -22,6 +25,7 @@ from swarmproof.report.text.closing import WIDTH
 from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.suggestions import suggestion
 from swarmproof.running.api.execution import result
 from tests.judge.outages.test_reconnects import CALL, Session
 from tests.support.console import answers_in
@@ -184,3 +188,18 @@ def test_a_think_time_that_outlasts_the_run_is_noted(tmp_path, tasks, thinking, 
     summary = summary_of(contents)
     assert any("Reader" in remark.text for remark in summary.remarks) == is_noted
     assert ("wait_time" in summary.next_steps[0]) == is_noted
+
+
+@pytest.mark.parametrize("limits", [{}, {"fail_ratio": "< 0.01%"}])
+def test_failures_without_a_fault_lead_to_repeated_tries(tmp_path, limits):
+    case = Session(faults=()).at(CALL, range(25)).at(CALL, [9], FAILED, count=1).case(**limits)
+    contents = Contents(RunDirectory(tmp_path), latency=case.latency)
+    contents.use_verdict(verdict_of(case))
+    (command,) = re.findall("`(.*?)`", summary_of(contents).next_steps[0])
+    assert command.startswith("swarmproof try LOCUSTFILE --repeat ")
+
+
+@pytest.mark.parametrize("kinds", [[DROPPED_CONNECTION], [DROPPED_CONNECTION, FAILED_REQUESTS]])
+def test_drops_are_not_to_be_tolerated_beside_unexplained_failures(tmp_path, kinds):
+    decision = decide(Finding.of(kind, NOTED, kind) for kind in kinds)
+    assert ("--tolerate drops" in suggestion(killed(tmp_path), decision)) == (FAILED_REQUESTS not in kinds)

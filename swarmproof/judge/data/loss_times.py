@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
+from swarmproof.core.message import try_repeatedly
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.store_terms import explain_crash
@@ -11,6 +12,7 @@ from swarmproof.judge.finding import LostWrites
 from swarmproof.judge.kinds import LOST_WRITES
 from swarmproof.judge.questions import INVALID
 from swarmproof.judge.verdict import Examined, grouped
+from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.run.faults import FaultPeriod
 
 #: The kinds of mark that count as lost writes.
@@ -45,6 +47,9 @@ def with_loss_times(check: Assessment, case: Case) -> Assessment:
             when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
         elif writes.lacks_stored_entries and not check.explanation:
             explanation = explain_crash(case, fault, f"{check.reason}.")
+    elif check.family == LEDGER and not case.fault_periods:
+        command = try_repeatedly(lost / max(acknowledged, 1))
+        next_step = next_step or f"run {command} to see what missing writes send; if it misses none, {_WITHOUT_FAULT}"
     else:
         next_step = next_step or _WITHOUT_FAULT
     check = check.with_headline(replace(finding, loss=loss).with_diagnosis(next_step))

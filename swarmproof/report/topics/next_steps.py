@@ -1,19 +1,24 @@
 """Completes next steps with what a check does not know: the arguments of `swarmproof try`, and the path of a log."""
 
+import re
 import shlex
 import tomllib
 from pathlib import Path
+from typing import Final
 
-from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS, TRY
+from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS
 from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
 from swarmproof.report.contents import Contents
+
+#: The start of `TRY` and of what `try_repeatedly` returns.
+_TRY: Final = re.compile(r"`swarmproof try(?=`| --repeat )")
 
 
 def completed(step: str, contents: Contents) -> str:
     """Add the arguments of `swarmproof try`, which also takes the place of examples that the report does not have."""
     if SEE_EXAMPLES in step and not contents.failure_examples:
-        step = step.replace(SEE_EXAMPLES, SEE_REQUESTS)
-    return step.replace(TRY, f"`swarmproof try {shlex.join(try_arguments(contents.info))}`") if TRY in step else step
+        step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
+    return _TRY.sub(lambda found: f"{found[0]} {shlex.join(try_arguments(contents.info))}", step)
 
 
 def try_arguments(info: RunInfo) -> list[str]:

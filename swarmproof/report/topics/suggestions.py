@@ -5,10 +5,11 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import see_failures
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
-from swarmproof.judge.kinds import FAILED_REQUESTS
+from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.questions import DATA
 from swarmproof.report.contents import Contents
@@ -22,9 +23,7 @@ _MARGIN: Final = 1.5
 
 def suggestion(contents: Contents, decision: Decision) -> str:
     if decision.noted:
-        # The first is in the headline. Failures that no limit covers must not hide behind it.
-        failures = [finding for finding in decision.noted[1:] if finding.kind == FAILED_REQUESTS]
-        return "; ".join(map(_for_observation, [decision.noted[0], *failures[:1]]))
+        return "; ".join(_for_noted(contents, decision.noted))
     if names := classes_with_long_think_time(contents):
         return (
             f"for more than one task per user, shorten the wait_time (in seconds) of {name_some(names)}, or run longer"
@@ -32,6 +31,25 @@ def suggestion(contents: Contents, decision: Decision) -> str:
     if was_often_overloaded(contents):
         return f"for reliable response times, {remedy_for_lag(contents.info.load)}"
     return "; ".join([_for_failures(contents), *_unasked(contents, decision)])
+
+
+def _for_noted(contents: Contents, noted: list[Finding]) -> Iterator[str]:
+    """The first is in the headline. Failures that no limit covers must not hide behind it."""
+    first, failures = noted[0], [finding for finding in noted if finding.kind == FAILED_REQUESTS]
+    # A server often closes the connection after an error reply, and tolerating the drop would hide the mistake.
+    may_be_consequence = first.kind == DROPPED_CONNECTION and failures and _may_have_error_replies(contents)
+    if first.kind != FAILED_REQUESTS and not may_be_consequence:
+        yield _for_observation(first)
+    succeeded, failed, unknown = contents.latency.outcomes()[:3]
+    if failures and failed and not injected(contents):
+        yield see_failures(failed / (succeeded + failed + unknown), has_faults=False)
+    yield from map(_for_observation, failures[: 2 if first.kind == FAILED_REQUESTS else 1])
+
+
+def _may_have_error_replies(contents: Contents) -> bool:
+    """Without examples, as with private logs, they cannot be ruled out."""
+    examples = contents.failure_examples
+    return not examples or any(example.exchange.status or example.exchange.reply for example in examples)
 
 
 def _for_observation(finding: Finding) -> str:

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import Message, see_failures
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits
@@ -153,7 +153,9 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         return Result(None, False, Message(text, names.remedy_for_unmeasured(whole, name), details=text))
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
-        return Result(measured, False, Message(text))
+        is_of_failures = limit.metric in limits.RATIOS and limit.is_upper and measured > 0 and not samples.info
+        step = see_failures(measured, has_faults=bool(case.faults)) if is_of_failures else ""
+        return Result(measured, False, Message(text, step, details=text))
     if (blocked_s := _unreported_wait_s(case, samples)) > measured and not limit.holds(blocked_s):
         return Result(
             blocked_s, False, Message(f"{limit.show(blocked_s, whole)} (a user was still waiting in its client)")
