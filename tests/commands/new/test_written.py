@@ -1,10 +1,17 @@
 """What `swarmproof new protocol` and `swarmproof new store` write works at once, far from this repository."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
 from tests.commands.new.elsewhere import Written, run, write_new
+
+#: Edits that keep the generated load from using a whole core.
+LIGHTER = {
+    "protocol": [("plan.toml", "users = 20", "users = 2"), ("locustfile.py", "constant(0)", "constant(0.005)")],
+    "store": [("plan.toml", "users = 20", "users = 20\nrate = 100")],
+}
 
 
 @pytest.fixture(scope="module", params=["protocol", "store"])
@@ -29,8 +36,22 @@ def test_what_it_writes_is_in_good_order(written: Written) -> None:
 
 
 @pytest.mark.further
-def test_the_tests_that_it_writes_pass(written: Written) -> None:
-    done = run("pytest", "-q", "-p", "no:cacheprovider", directory=written.folder)
+def test_the_tests_that_it_writes_pass(written: Written, tmp_path: Path) -> None:
+    shutil.copytree(written.folder, tmp_path, dirs_exist_ok=True)
+    for file, old, new in LIGHTER[written.kind]:
+        text = (tmp_path / file).read_text()
+        assert old in text
+        (tmp_path / file).write_text(text.replace(old, new))
+    assert_tests_pass(tmp_path)
+
+
+@pytest.mark.extended
+def test_its_tests_also_pass_at_full_speed(written: Written) -> None:
+    assert_tests_pass(written.folder)
+
+
+def assert_tests_pass(folder: Path) -> None:
+    done = run("pytest", "-q", "-p", "no:cacheprovider", directory=folder)
     assert done.returncode == 0, done.stdout
     assert " passed" in done.stdout
 
