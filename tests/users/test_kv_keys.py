@@ -5,6 +5,7 @@ from argparse import Namespace
 import pytest
 
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.users.kv.keys import Keyspace, number_of_keys
 
 
@@ -17,9 +18,9 @@ from swarmproof.users.kv.keys import Keyspace, number_of_keys
         ({"keys": 8, "keys_per_client": 2.0, "num_users": 3}, 6),
         ({"keys": 8, "keys_per_client": 0.1, "num_users": 3}, 2),
         # A worker knows the number of users of the whole run by its master only.
-        ({"keys": 8, "keys_per_client": 1.0, "num_users": None, "run_users": 50}, 50),
+        ({"keys": 8, "keys_per_client": 1.0, "num_users": None, **RunSettings(users=50).as_options()}, 50),
         # A load shape has no number of users.
-        ({"keys": 8, "keys_per_client": 1.0, "num_users": None, "run_users": None}, 8),
+        ({"keys": 8, "keys_per_client": 1.0, "num_users": None, **RunSettings().as_options()}, 8),
     ],
 )
 def test_the_number_of_keys_follows_the_clients_if_asked_to(asked: dict[str, object], keys: int) -> None:

@@ -9,6 +9,7 @@ import logging
 import os
 import re
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -19,6 +20,7 @@ from swarmproof.core.process_identity import identify
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.own_options import own_option
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
@@ -66,7 +68,7 @@ class Registration:
     def begin(self) -> None:
         """Inspect all clusters, then register the run at each. Raises ClusterError, having removed what it created."""
         parsed = self._environment.parsed_options
-        parsed.run_marks = {}
+        replace(RunSettings.of(parsed), cluster_marks={}).store(parsed)
         found = self._inspect()
         for cluster, _, _ in () if self._is_supervised else found:
             for line in cluster.preflight_lines():
@@ -81,7 +83,8 @@ class Registration:
                     if keeper.can_remove:
                         keeper.remove()
             raise
-        parsed.run_marks = {cluster.group: cluster.mark for cluster, _ in self.clusters}
+        marks = {cluster.group: cluster.mark for cluster, _ in self.clusters}
+        replace(RunSettings.of(parsed), cluster_marks=marks).store(parsed)
         if any(keeper.can_list for _, keeper in self.clusters):
             self._renewing = gevent.spawn(self._renew_forever)
 

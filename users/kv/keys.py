@@ -15,6 +15,7 @@ import secrets
 from typing import Any, Final
 
 from swarmproof.load import options
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.kv import Value
 
 # About 240 tokens: long enough to show a lost or doubled one between many others, short enough to read often.
@@ -25,14 +26,14 @@ def number_of_keys(parsed_options: Any) -> int:
     """How many keys all users share: `--keys`, or `--keys-per-client` for each user that was asked for."""
     keys: int = options.value(parsed_options, "keys")
     for_each: float = options.value(parsed_options, "keys_per_client")
-    # Workers are told by the master's extension. A load shape names no number of users.
-    users = getattr(parsed_options, "run_users", None) or getattr(parsed_options, "num_users", None)
+    # A load shape names no number of users.
+    users = RunSettings.of(parsed_options).users or getattr(parsed_options, "num_users", None)
     return max(2, math.ceil(for_each * users)) if for_each and users else keys
 
 
 def mark_of(parsed_options: Any, group: str) -> str:
     """The mark under which the preflight registered the run at an existing cluster; "" if it did not."""
-    return str(getattr(parsed_options, "run_marks", {}).get(group, ""))
+    return RunSettings.of(parsed_options).cluster_marks.get(group, "")
 
 
 class Keyspace:
@@ -55,7 +56,7 @@ class Keyspace:
         """
         parsed = environment.parsed_options
         count = number_of_keys(parsed)
-        run = f"{getattr(parsed, 'run_dir', '')}{getattr(parsed, 'run_token', '')}"
+        run = f"{getattr(parsed, 'run_dir', '')}{RunSettings.of(parsed).token}"
         if cls._current is None or cls._current[:2] != (run, count):
             cls._current = (run, count, {})
         spaces = cls._current[2]

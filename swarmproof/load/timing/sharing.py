@@ -11,6 +11,7 @@ process alone has all.
 
 import logging
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import pairwise
 from time import monotonic_ns
 from typing import Any, Final
@@ -24,6 +25,7 @@ from swarmproof.load.fleet.load_control.rate_scope import RateScope, rate_scope,
 from swarmproof.load.locust_adapter.task_starts import schedule_tasks
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.own_options import own_option
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.arrivals import Schedule, Share
 from swarmproof.load.timing.open_load import START_LEAD_NS, OpenLoad
@@ -199,7 +201,7 @@ def _users(environment: Any) -> Iterator[Any]:
 
 
 def _is_ready(environment: Any) -> bool:
-    within_s = getattr(environment.parsed_options, "run_ready_within_s", 0.0)
+    within_s = RunSettings.of(environment.parsed_options).ready_within_s
     return (load := open_load.of(environment)) is not None and load.is_ready(_users(environment), within_s)
 
 
@@ -229,7 +231,8 @@ def _checked_scope(environment: Any) -> RateScope:
     parsed = environment.parsed_options
     open_load.check_options(parsed)
     if isinstance(environment.runner, WorkerRunner):
-        return RateScope(*getattr(parsed, "run_rate_scope", ()))
+        settings = RunSettings.of(parsed)
+        return RateScope(settings.rate_counts, tuple(settings.unscheduled_classes))
     scope = rate_scope(environment)
     if scope.counts == TASKS and own_option(parsed, "engine", False):
         raise OptionMistake("--engine runs no tasks, so --rate cannot count them; leave out --engine or --rate-counts")
@@ -243,11 +246,15 @@ def _checked_scope(environment: Any) -> RateScope:
 
 
 def _announce(environment: Any, scope: RateScope) -> None:
-    """Log the scope, and put it among the options, which travel to the workers."""
-    if environment.parsed_options is not None:
-        environment.parsed_options.run_rate_scope = list(scope)
+    """Log the scope, and add it to the settings for the workers."""
+    if (parsed := environment.parsed_options) is not None:
+        replace(
+            RunSettings.of(parsed),
+            rate_counts=scope.counts,
+            unscheduled_classes=scope.unscheduled,
+            ready_within_s=_ready_within_s(parsed) if scope.counts else 0.0,
+        ).store(parsed)
     if scope.counts:
-        environment.parsed_options.run_ready_within_s = _ready_within_s(environment.parsed_options)
         logger.info("--rate counts %s", scope.counts)
     if scope.unscheduled and scope.counts != TASKS:
         names = ", ".join(scope.unscheduled)

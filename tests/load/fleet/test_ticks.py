@@ -14,9 +14,8 @@ from swarmproof.load.fleet.load_control import time_slices
 from swarmproof.load.fleet.load_control.time_slices import in_turns
 from swarmproof.load.fleet.processes.base import AFTER_THE_SECOND_S, RunExtension
 from swarmproof.load.fleet.processes.master import Commander
-from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.fleet.processes.run_records import RunRecords
 from swarmproof.load.fleet.recording.user_records import Loading
-from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.recorder import recorder
 
 DEADLINE_S = 20
@@ -62,20 +61,15 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         part("progress")
         return {}
 
-    monkeypatch.setattr("swarmproof.load.fleet.processes.master.progress_line", progress_line)
+    monkeypatch.setattr("swarmproof.load.fleet.processes.run_records.progress_line", progress_line)
     environment = Environment()
     environment.create_local_runner()
+    records = RunRecords(environment)
+    records.loading = Loading(environment, lambda _: part("records"))
+    monkeypatch.setattr(records, "_progress", SimpleNamespace(write=lambda line: None))
     anything = SimpleNamespace(
-        environment=environment,
-        store=None,
-        loading=Loading(environment, lambda _: part("records")),
-        _workers=SimpleNamespace(look=lambda: None, lost=set()),
-        _ending=SimpleNamespace(note_target=lambda: None),
-        _progress=SimpleNamespace(write=lambda line: None),
+        _records=records,
         timer=SimpleNamespace(has_started=True),
-        start_ns=0,
-        health=Health(),
-        offered=Offered(),
         _abort_if_missed=lambda: None,
         _write_metrics=lambda: None,
     )

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 import gevent
 import pytest
 
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.systems.etcd import store as etcd_store
 from swarmproof.systems.etcd.store import EtcdError, Gateway
 from swarmproof.targets.runtime.sockets.ports import free_ports
@@ -107,7 +108,10 @@ def test_a_run_stays_below_its_prefix_and_leaves_nothing(etcd: Etcd, monkeypatch
     assert sorted(keeper.preflight().roles.values()) == ["follower", "leader"]
     assert etcd.contents() == before
     keeper.register()
-    with in_process(RaftKvUser, etcd.url(), run_marks={"": MARK}, timeout=30) as (user, _):
+    with in_process(RaftKvUser, etcd.url(), timeout=30, **RunSettings(cluster_marks={"": MARK}).as_options()) as (
+        user,
+        _,
+    ):
         key = f"{MARK}/k"
         assert user.client.put(key, "a")
         etcd.as_root("auth/user/changepw", name="app", password="p@ss")  # invalidates the token
@@ -161,7 +165,9 @@ def fill(etcd: Etcd, timeout_s: float) -> None:
     """Eight users write as fast as they can, more than the quota in all, until each has had a failure."""
 
     def write(key: str) -> None:
-        with in_process(RaftKvUser, etcd.url(), run_marks={"": MARK}, timeout=timeout_s) as (user, _):
+        with in_process(
+            RaftKvUser, etcd.url(), timeout=timeout_s, **RunSettings(cluster_marks={"": MARK}).as_options()
+        ) as (user, _):
             assert not all(user.client.put(key, "x" * 30_000) for _ in range(400))
 
     gevent.joinall([gevent.spawn(write, f"{MARK}/k{number}") for number in range(8)], raise_error=True)

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.targets.runtime.sockets.loopback import accepts, port_of
 
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"
@@ -42,7 +43,7 @@ def hosts_of(environment: Any) -> list[str]:
     for user in environment.user_classes:
         host = getattr(options, getattr(user, "host_option", ""), "") or environment.host or user.host
         if host and isinstance(host, str):
-            port = getattr(options, "run_ports", {}).get(user.__name__)
+            port = RunSettings.of(options).ports.get(user.__name__)
             found.add(f"{host}:{port}" if port else host)
     return sorted(found)
 
@@ -52,8 +53,7 @@ def unreachable_ports(environment: Any) -> list[int]:
 
     A port that accepts connections is assumed to be a tunnel to the target, and the result is then empty.
     """
-    options = environment.parsed_options
-    if getattr(options, "run_network", "") in ("", this_network()):
+    if RunSettings.of(environment.parsed_options).master_network in ("", this_network()):
         return []
     ports = loopback_ports(hosts_of(environment))
     return [] if any(accepts("localhost", port) for port in ports) else ports

@@ -33,6 +33,7 @@ from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import Delta, LatencyLog
 from swarmproof.records.recorder import recorder
@@ -206,12 +207,15 @@ class RunExtension:
         self._report()
 
     @property
+    def settings(self) -> RunSettings:
+        return RunSettings.of(self.environment.parsed_options)
+
+    @property
     def _is_warming_up(self) -> bool:
-        """For a plan's `warm_up`, and with --reset-stats until all users are spawned. Workers get it as an option."""
-        return bool(getattr(self.environment.parsed_options, "run_warming_up", False))
+        return self.settings.is_warming_up
 
     def _on_spawned(self, **_: Any) -> None:
-        if not getattr(self.environment.parsed_options, "run_warm_up_s", 0):
+        if not self.settings.warm_up_s:
             self.end_warm_up()
 
     def end_planned_warm_up(self, **_: Any) -> None:

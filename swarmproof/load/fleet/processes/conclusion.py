@@ -26,8 +26,6 @@ class Conclusion:
     def __init__(self, environment: Any) -> None:
         self._environment = environment
         self.verdicts = Verdicts(environment)
-        #: The first exit code that the locustfile chose in a worker.
-        self.workers_exit_code = 0
         self._final_reads: FinalReadPhase | None = None
         self._background: Any = None  # the greenlet that concludes the last test of the web UI
         self._exporter: Any = None  # the greenlet that then exports it
@@ -109,14 +107,14 @@ class Conclusion:
             except OSError as error:
                 logger.error("cannot write %s into %s: %s", RECORDS_JSON, run.path, error.strerror or error)
 
-    def apply_script_exit_code(self) -> int:
+    def apply_script_exit_code(self, workers_exit_code: int) -> int:
         """Give Locust the exit code that the locustfile chose in any process, and return it."""
         environment = self._environment
         script_exit.apply()
         if environment.process_exit_code and isinstance(environment.process_exit_code, int):
             environment.process_exit_code = exit_status(environment.process_exit_code)
-        if self.workers_exit_code and self._gets_verdict:
-            environment.process_exit_code = environment.process_exit_code or self.workers_exit_code
+        if workers_exit_code and self._gets_verdict:
+            environment.process_exit_code = environment.process_exit_code or workers_exit_code
         return environment.process_exit_code or 0
 
     def fail_without_verdict(self, run: RunDirectory, recorded: Callable[[], LatencyStore]) -> None:

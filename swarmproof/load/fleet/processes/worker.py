@@ -62,23 +62,23 @@ class Worker(RunExtension):
             self.environment.runner.send_message(USERS_START, {"at_ns": time.monotonic_ns(), "clock": clock_name()})
 
     def _begin(self) -> bool:
-        options = self.environment.parsed_options
+        options, settings = self.environment.parsed_options, self.settings
         process = f"worker-{self.process_id}"
         directory = Path(own_option(options, "run_dir") or "")
         if self._shipper:  # of the previous test
             self._shipper.close()
-        if not getattr(options, "run_is_recorded", needs_records(self.environment)):
+        if not (needs_records(self.environment) if settings.is_recorded is None else settings.is_recorded):
             self._shipper = None
             return False
-        self._shipper, self._has_ended = Shipper(process, getattr(options, "run_token", "")), False
+        self._shipper, self._has_ended = Shipper(process, settings.token), False
         for user in self.environment.user_classes:
-            user.host = getattr(options, "run_hosts", {}).get(user.__name__, user.host)
-            if port := getattr(options, "run_ports", {}).get(user.__name__):
+            user.host = settings.hosts.get(user.__name__, user.host)
+            if port := settings.ports.get(user.__name__):
                 user.port = port
-        if not is_same_directory(directory, getattr(options, "run_token", "")):
+        if not is_same_directory(directory, settings.token):
             directory = self._shipper.local_directory()
         self._shipper.directory = directory
-        self._master_watch = MasterWatch(getattr(options, "run_master", ""))
+        self._master_watch = MasterWatch(settings.master_process)
         self.loading.start(directory, process)
         self._process, self._requests_before = process, self.environment.stats.total.num_requests
         hello = {

@@ -9,6 +9,7 @@ from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.fleet.startup.run_directory import scenario_of
 from swarmproof.load.own_options import own_option
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST, Evidence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, Unanswered, UserError, Waiting
@@ -34,7 +35,7 @@ def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], 
         run_time_s=getattr(options, "run_time", None),
         stages_s=stages_s(environment),
         has_shape=environment.shape_class is not None,
-        has_warm_up=getattr(options, "run_warming_up", False),
+        has_warm_up=RunSettings.of(options).is_warming_up,
     ).to_json()
 
 

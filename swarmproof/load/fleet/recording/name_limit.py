@@ -2,6 +2,7 @@
 
 import argparse
 import logging
+from dataclasses import replace
 from typing import Any
 
 from locust.runners import MasterRunner, WorkerRunner
@@ -11,6 +12,7 @@ from swarmproof.judge.checks.performance.limit_names import bare_name
 from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.own_options import own_option
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.measurements.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.run_info import read_run_info
@@ -49,11 +51,12 @@ class NameLimit:
 
     def _on_test_start(self, **_: Any) -> None:
         runner, options = self._environment.runner, self._environment.parsed_options
-        if not isinstance(runner, WorkerRunner):  # workers get it with the other options
+        if not isinstance(runner, WorkerRunner):
             run = self._environment.swarmproof.run
             limits = valid_limits(read_run_info(run).to_json()) if run else ()
-            options.run_protected_names = [bare_name(one.operation) for one in limits if one.operation]
-        limit, protected = int(own_option(options, "max_names", MAX_NAMES)), getattr(options, "run_protected_names", ())
+            names = [bare_name(one.operation) for one in limits if one.operation]
+            replace(RunSettings.of(options), protected_names=names).store(options)
+        limit, protected = int(own_option(options, "max_names", MAX_NAMES)), RunSettings.of(options).protected_names
         if isinstance(runner, MasterRunner):
             self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)
         recorder.names = RequestNames(limit, protected, _warn)

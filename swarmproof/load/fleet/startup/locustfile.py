@@ -3,6 +3,7 @@
 import contextlib
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any, Final
 
 import gevent
@@ -13,6 +14,7 @@ from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
 from swarmproof.load.fleet.startup.jobs import PlanContext
 from swarmproof.load.fleet.startup.script_output import announce_host
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.observations import Observation, append_observation
 
@@ -26,9 +28,9 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
     @events.init.add_listener  # type: ignore[untyped-decorator]
     def on_init(environment: Any, **_: Any) -> None:
         apply_plan(environment, context, refuse, announce_host)
-        # Workers that the user starts get them with the other options.
-        environment.parsed_options.run_hosts = {user.__name__: user.host for user in environment.user_classes}
-        environment.parsed_options.run_ports = separate_ports(environment)
+        options = environment.parsed_options
+        hosts = {user.__name__: user.host for user in environment.user_classes}
+        replace(RunSettings.of(options), hosts=hosts, ports=separate_ports(environment)).store(options)
 
 
 def apply_plan(

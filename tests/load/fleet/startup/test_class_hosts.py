@@ -16,6 +16,7 @@ from locust.user.users import PytestUser
 from swarmproof import GrpcUser, WebSocketEchoUser
 from swarmproof.load.fleet.distributed.loopback_targets import hosts_of, loopback_ports
 from swarmproof.load.fleet.startup.hosts import UnknownPort, point_at_targets, separate_ports
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.host_forms import HostForm
 from tests.support.leftovers import swarmproof
 
@@ -118,7 +119,7 @@ def test_a_name_without_a_port_is_refused_unless_the_script_can_know_the_targets
 
 def test_a_remote_worker_knows_the_loopback_ports_of_every_form() -> None:
     classes = [user(host="localhost"), type("Other", (User,), {"host": "127.0.0.1:7001"})]
-    options = SimpleNamespace(run_ports={"Client": 7000})
+    options = SimpleNamespace(**RunSettings(ports={"Client": 7000}).as_options())
     environment = SimpleNamespace(host=None, user_classes=classes, parsed_options=options)
     assert loopback_ports(hosts_of(environment)) == [7000, 7001]
 

@@ -1,0 +1,56 @@
+"""The settings of a test that the master decides and its workers need.
+
+Locust sends the master's parsed options with every spawn message, so the settings are stored there, as one entry. A
+worker therefore has them before its `test_start`, even if it joins late. A local runner uses them in the same way.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, fields
+from typing import Any, Final, Self
+
+_OPTION: Final = "swarmproof_run_settings"
+
+
+@dataclass(frozen=True)
+class RunSettings:
+    """To change a field, call `replace(RunSettings.of(options), ...).store(options)`. Msgpack must encode each."""
+
+    #: None if the master does not run swarmproof.
+    is_recorded: bool | None = None
+    #: Identifies the test. A worker that finds it in the run directory shares that directory with the master.
+    token: str = ""
+    #: The master's `this_process()` and `this_network()`.
+    master_process: str = ""
+    master_network: str = ""
+    #: The value of `--users`, which Locust does not pass on.
+    users: int | None = None
+    #: A plan's `warm_up`.
+    warm_up_s: float = 0.0
+    #: True during that time, and with `--reset-stats` until all users are spawned.
+    is_warming_up: bool = False
+    #: The `host` and `port` of each user class, by its name, after the plan was applied.
+    hosts: Mapping[str, str | None] = field(default_factory=dict)
+    ports: Mapping[str, int | str] = field(default_factory=dict)
+    #: The request names that have a threshold, and are therefore exempt from `--max-names`.
+    protected_names: Sequence[str] = ()
+    #: The fields of the test's `RateScope`.
+    rate_counts: str = ""
+    unscheduled_classes: Sequence[str] = ()
+    #: How long the schedule of `--rate` waits for users to become ready.
+    ready_within_s: float = 0.0
+    #: The mark under which the run is registered at each existing cluster, by the cluster's group.
+    cluster_marks: Mapping[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, options: object) -> Self:
+        """Return the settings in Locust's parsed options, without the fields that only another version knows."""
+        stored: dict[str, Any] = getattr(options, _OPTION, {})
+        return cls(**{known.name: stored[known.name] for known in fields(cls) if known.name in stored})
+
+    def as_options(self) -> dict[str, Any]:
+        """Return the entry of the parsed options."""
+        return {_OPTION: dict(vars(self))}
+
+    def store(self, options: object) -> None:
+        """Replace the settings in Locust's parsed options. Workers get them with the next spawn message."""
+        vars(options).update(self.as_options())
