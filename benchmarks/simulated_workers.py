@@ -10,7 +10,6 @@ the master says so, or is gone.
 import argparse
 import os
 import time
-from importlib import metadata
 from typing import Any, Final
 
 import msgpack
@@ -52,7 +51,7 @@ class Worker:
         self._next_heartbeat = now + number % 97 / 97 * HEARTBEAT_EVERY_S
         self._next_report = now + number % 89 / 89 * REPORT_EVERY_S
         self._reported_ns = time.monotonic_ns()
-        self.send("client_ready", metadata.version("locust"))
+        self.send("client_ready", -1)  # as a worker in another language, which needs no introduction
 
     def send(self, kind: str, data: Any) -> None:
         self.socket.send(msgpack.dumps((kind, data, self.identity)))

@@ -17,6 +17,7 @@ from swarmproof.commands.new.commands import app as new_app
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
 from swarmproof.commands.rehearsal import TryCommand, try_
+from swarmproof.commands.worker import worker
 from swarmproof.commands.zoo.commands import app as zoo_app
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.running.api.startup import import_supervisor
@@ -26,6 +27,7 @@ from swarmproof.targets.runtime.program import Errors, run_as_program
 #: The groups of `--help`, in order.
 _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
     "Start here": (new_app, try_, run, plans, faults),
+    "Add machines": (worker,),
     "Search for limits and bugs": (search.capacity, search.explore, search.shrink),
     "Read results": (results.report, results.compare, results.check, results.export),
     "Inject faults by hand": (targets.up, targets.status, targets.fault, targets.heal, targets.down, proxy),

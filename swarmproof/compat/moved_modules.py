@@ -382,6 +382,7 @@ MOVED = {
     "swarmproof.running.launcher._pods": "swarmproof.running.launcher.pods",
     "swarmproof.running.launcher._spare": "swarmproof.running.launcher.spare",
     "swarmproof.running.launcher.locust_arguments": "swarmproof.load.fleet.startup.arguments",
+    "swarmproof.running.launcher.pods.files": "swarmproof.load.fleet.joining.files",
     "swarmproof.running.launcher.pods.tunnel": "swarmproof.targets.kubernetes_api.tunnel",
     "swarmproof.running.leadership": "swarmproof.running.watch.leadership",
     "swarmproof.running.log_index": "swarmproof.running.watch.log_index",

@@ -58,6 +58,8 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         options=load.locust_options,
         env=env,
         files=resolved.locustfiles,
+        folder=resolved.folder or Path(),
+        worker_files=load.files,
     )
 
 

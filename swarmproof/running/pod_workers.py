@@ -2,16 +2,16 @@
 
 import ipaddress
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.joining.files import Bundle, make_bundle, words_in
 from swarmproof.protocols.host_forms import HostForm
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.launcher.inspection import LocustfileInfo
-from swarmproof.running.launcher.pods.files import Bundle, make_bundle
 from swarmproof.running.launcher.pods.job import WorkerJob, check_permissions
 from swarmproof.running.launcher.remote_workers import RemoteWorkers
 from swarmproof.running.launcher.scenarios import is_built_in
@@ -23,8 +23,6 @@ from swarmproof.targets.base import Target
 from swarmproof.targets.kubernetes_api import Cluster, Namespace, Object
 from swarmproof.targets.runtime.errors import TargetError
 
-#: Every pod has its own values of these.
-_OWN_VARIABLES: Final = frozenset({"HOME", "PATH", "HOSTNAME", "PWD", "PYTHONPATH"})
 #: A locustfile that is imported before the services run gets addresses with this port for its references.
 _UNRESOLVED: Final = ":0"
 
@@ -55,10 +53,9 @@ class PodWorkers:
         if missing := [name for name in table.variables if name not in os.environ]:
             raise TargetError(f"variables in [load.kubernetes]: {missing[0]} is not set")
         self._defines = self._inspect()
-        values = [*load.env.values(), *_texts(load.options.values()), *resolved.launch.passed]
-        words = [part for value in values for part in {value, value.partition("=")[2]}]
+        words = words_in([*load.env.values(), *load.options.values(), *resolved.launch.passed])
         folder = resolved.folder or Path()
-        self._bundle = make_bundle(resolved.locustfiles, self._defines, folder, table.files, words)
+        self._bundle = make_bundle(resolved.locustfiles, self._defines, folder, [*load.files, *table.files], words)
         self._print_files(self._bundle)
 
     def describe(self) -> str:
@@ -129,10 +126,9 @@ class PodWorkers:
         if bundle.sizes:
             self._printer.say(f"the workers get {bundle.describe()}")
         if bundle.withheld:
-            files = ", ".join(f"{name} ({reason})" for name, reason in bundle.withheld.items())
+            files = bundle.describe_withheld()
             self._printer.warn(f"the workers do not get {files}; name what they need in `files` of [load.kubernetes]")
-        passed = {*self._resolved.plan.load.env, *self._table.variables, *_OWN_VARIABLES}
-        if missing := [name for name in bundle.variables if name in os.environ and name not in passed]:
+        if missing := bundle.unsent_variables([*self._resolved.plan.load.env, *self._table.variables]):
             self._printer.warn(
                 f"the locustfile reads {', '.join(missing)}, which the workers do not get from this shell; "
                 "name what they need in `variables` of [load.kubernetes]"
@@ -142,10 +138,6 @@ class PodWorkers:
 def plan_workers(resolved: ResolvedPlan, table: KubernetesTable, printer: Printer) -> RemoteWorkers:
     """The entry point `pod-workers`."""
     return PodWorkers(resolved, table, printer)
-
-
-def _texts(values: Iterable[object]) -> Iterator[str]:
-    return (str(one) for value in values for one in (value if isinstance(value, list) else [value]))
 
 
 def _names_in(address: str) -> list[str]:

@@ -8,6 +8,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.features import FEATURES
+from swarmproof.core.fleet_key import KEY_VARIABLE, fleet_key
 from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.faults.kinds.deployment import prepare_deploys
 from swarmproof.records.run_directory import RunDirectory
@@ -77,6 +78,10 @@ def resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     set_logs_private(request.plan.private_logs)
     resolved = request.resolved
     resolved.check()
+    load, expects_workers = resolved.plan.load, resolved.launch.expect_workers
+    key = fleet_key() if load.workers or expects_workers else None  # refuses a short one
+    if load.files and expects_workers and not key:
+        printer.warn(f"`files` of [load] are not sent to the workers that you start, since {KEY_VARIABLE} is not set")
     for warning in resolved.warnings:
         printer.warn(warning)
     if resolved.lacks_end:

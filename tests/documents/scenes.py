@@ -542,6 +542,13 @@ ELSEWHERE = {
     "browser: tests/load/fleet/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
     "locust --headless -u 20": "tests/load/fleet/startup/test_main_job.py",
     "locust": "tests/load/fleet/startup/test_main_job.py",
+    **dict.fromkeys(
+        (
+            "swarmproof run plan.toml --expect-workers 4 --master-bind-host 10.0.0.5",
+            "swarmproof worker 10.0.0.5 --processes 4",
+        ),
+        "tests/load/fleet/joining/test_runs.py",
+    ),
     "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/fleet/startup/test_main_job.py",
     "locust --worker": "tests/load/fleet/startup/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",

@@ -75,13 +75,11 @@ def assess(case: "Case") -> Assessment | None:
         troubles.append(
             Message(
                 f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
-                "name what they need in `files` of [load.kubernetes]",
+                "name what they need in `files` of [load]",
             )
         )
     if load.unfetched_files:
-        not_checked.append(
-            f"files that workers wrote in their pods, which are not fetched: {_some(load.unfetched_files)}"
-        )
+        not_checked.append(f"files that remote workers wrote, which are not fetched: {_some(load.unfetched_files)}")
     if surplus := _surplus(load):
         evidence["surplus_arrivals"] = surplus
         counts = (

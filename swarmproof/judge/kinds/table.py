@@ -95,7 +95,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "The records lack requests that Locust counted for a worker",
         effect=UNKNOWN,
-        remedy="add `from swarmproof.fleet import extension` to the locustfile of every worker",
+        remedy="start every worker with `swarmproof worker HOST[:PORT]`",
         names_subjects=True,
         causes=_UNANSWERED
         | {kinds.NOTHING_EXAMINED, "targets", kinds.FAULTS, kinds.THRESHOLDS, kinds.GENERATOR_TROUBLE},
@@ -331,6 +331,13 @@ KINDS: Final[dict[str, Kind]] = {
         remedy="compare the wrong reply (--details) with its request in the server's log",
         remedy_if_unknown=SEE_REQUESTS,
         causes={load.ABORTED_LOAD, kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
+    ),
+    load.DIFFERENT_SCRIPT: Kind(
+        TEST,
+        "A worker ran another version of the master's locustfile, which may check less",
+        effect=UNKNOWN,
+        tolerances=("scripts",),
+        remedy="start it with `swarmproof worker`, or add --tolerate scripts if the difference is intended",
     ),
     load.ABORTED_LOAD: Kind(
         TEST,
@@ -575,6 +582,12 @@ KINDS: Final[dict[str, Kind]] = {
         "The load ended before its run time, its shape or its stages did, or a feed ran out",
         effect=NOTED,
         tolerances=("early-end",),
+    ),
+    load.DIFFERENT_FILES: Kind(
+        TEST,
+        "A worker's modules, user classes or list of locustfiles differed from the master's",
+        effect=NOTED,
+        tolerances=("scripts",),
     ),
     load.STATISTICS_RESET: Kind(TEST, "Locust's statistics were reset, and cover less than the result", effect=NOTED),
     load.BLOCKED_USERS: Kind(

@@ -26,6 +26,7 @@ from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
+from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
@@ -33,6 +34,7 @@ from swarmproof.records.storage.values import read_json
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 
 guard_web_ui()
+secure_channel()
 update_clock_at_init()
 
 

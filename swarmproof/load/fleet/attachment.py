@@ -22,6 +22,9 @@ from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.conclusion.summary import stream_of
+from swarmproof.load.fleet.joining.admission import admit_workers
+from swarmproof.load.fleet.joining.channel import secure_channel
+from swarmproof.load.fleet.joining.introduction import introduce_workers
 from swarmproof.load.fleet.load_control import busy_poll
 from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
@@ -113,6 +116,9 @@ def _extend_web_ui(extension: Commander) -> None:
     gevent.spawn(check_login)
 
 
+secure_channel()
+admit_workers()
+introduce_workers()
 hold_spawning_until_init()
 before_worker_connects(prepare_worker)
 escape_locust_csv()

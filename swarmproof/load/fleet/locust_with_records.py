@@ -1,7 +1,7 @@
 """The only program of swarmproof that starts Locust.
 
 `python -m swarmproof.load.fleet.locust_with_records ARGUMENT ...` is `locust ARGUMENT ...` with swarmproof's extension,
-so that a locustfile which does not import swarmproof writes records too. Users start remote workers this way.
+so that a locustfile which does not import swarmproof writes records too. `swarmproof worker` starts it too.
 
 The supervisor also gives it a job (see `startup.jobs`). The arguments of the command line then follow those of the
 job. Locust patches the standard library when it is imported, so all that needs it is imported late.

@@ -26,6 +26,8 @@ SETUP_NOT_REPEATED: Final = "on_start not repeated"
 NOT_RECONNECTED: Final = "not reconnected"
 DOUBTFUL_ASSERT: Final = "doubtful assert"
 ACCEPTED_ERRORS: Final = "accepted errors"
+DIFFERENT_SCRIPT: Final = "different script"
+DIFFERENT_FILES: Final = "different files"
 SLOW_STOP: Final = "slow stop"
 
 #: Ends the reason of each finding that `SETUP_NOT_REPEATED` puts in doubt.

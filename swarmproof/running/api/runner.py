@@ -15,6 +15,7 @@ from typing import Any, Final, Unpack
 
 from pydantic import TypeAdapter
 
+from swarmproof.core.fleet_key import key_environment
 from swarmproof.running.api import child
 from swarmproof.running.api.errors import OverrideError, RunError, RunTimeout
 from swarmproof.running.api.options import RunOptions, as_json, check_options
@@ -101,7 +102,7 @@ class _Process:
         self.pid = posix.posix_spawn(
             command[0],
             command,
-            {**os.environ, **own_environment(), **env},
+            {**os.environ, **own_environment(), **key_environment(), **env},
             file_actions=[(os.POSIX_SPAWN_DUP2, file, to) for to, file in enumerate((channel, output, output))],
             setsigmask=(),
             setsigdef=(signal.SIGCHLD, signal.SIGTERM),

@@ -7,8 +7,6 @@ import argparse
 import json
 import math
 import os
-import shlex
-import socket
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -16,9 +14,13 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
+from swarmproof.core.fleet_key import KEY_VARIABLE, key_environment
 from swarmproof.core.redaction import environment_for_children
 from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_logins
 from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
+from swarmproof.load.fleet.joining.address import worker_command
+from swarmproof.load.fleet.joining.files import words_in
+from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.jobs import (
     LOCUST_PROGRAM,
@@ -92,6 +94,8 @@ class Load:
     is_host_fixed: bool = False
     warm_up_s: float = 0.0
     has_faults: bool = False
+    folder: Path = Path()  # of the plan
+    worker_files: Sequence[str] = ()  # further files for remote workers, relative to `folder`
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -162,6 +166,7 @@ class LocustFleet:
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
+        supplies: dict[str, str] = {}
         self.workers: list[ChildProcess] = []
         self._pod_workers: Sequence[RemoteWorker] = []
         if load.workers or launch.expect_workers:
@@ -180,36 +185,50 @@ class LocustFleet:
             job = LoadJob(source, of_worker, self._context)
             worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
             names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
+            if launch.expect_workers:
+                supplies[SUPPLIES_VARIABLE] = json.dumps(self._supplies(job))
             if load.pods:
                 self._pod_workers = self._in_pods(load.pods, names, job, port)
             else:
                 self.workers = [self._process(name, job, worker) for name in names]
         self.commander = self._process(
-            "locust", commander_job(source, arguments, self._context, str(self._settings)), role
+            "locust", commander_job(source, arguments, self._context, str(self._settings)), role, **supplies
         )
         logs = [self.commander.log_path, *(worker.log_path for worker in self._all_workers)]
-        self.output = ScriptOutput(logs if source == USER_SCRIPT else [], say)
+        self.output = ScriptOutput(logs if source == USER_SCRIPT else logs[:1] if role else [], say)
 
-    def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = ()) -> NodeSpec:
+    def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = (), **env: str) -> NodeSpec:
         """Describe the process for a job. Its command line has only the locustfiles and the role, for `ps`."""
         command = own_program(LOCUST_PROGRAM, "-f", ",".join(map(str, self._load.locustfiles)), *role)
-        return NodeSpec(name, command, directory, self._environment | job_environment(job))
+        key = key_environment() if role else {}
+        return NodeSpec(name, command, directory, self._environment | job_environment(job) | env | key)
 
-    def _process(self, name: str, job: LoadJob, role: Sequence[str]) -> ChildProcess:
-        spec = self._spec(name, self._run.nodes_dir / name, job, role)._replace(on_death=self._on_end)
+    def _process(self, name: str, job: LoadJob, role: Sequence[str], **env: str) -> ChildProcess:
+        spec = self._spec(name, self._run.nodes_dir / name, job, role, **env)._replace(on_death=self._on_end)
         # The plan's variables may affect imports, and a master or worker must show its role in `ps`.
         guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
         return ChildProcess(**spec._asdict(), guard=guard)
 
     def _in_pods(self, pods: RemoteJob, names: Sequence[str], job: LoadJob, port: int) -> Sequence[RemoteWorker]:
-        env = {name: os.environ[name] for name in pods.table.variables} | self._environment | job_environment(job)
-        # The values to redact include this shell's secrets and the cluster's login, which a pod must not learn.
-        for name in ("PYTHONPATH", *pods.master_environment, LOGINS_VARIABLE, *environment_for_children()):
+        env = self._remote_environment(job, pods.table.variables) | key_environment()
+        return pods.workers([self._run.nodes_dir / name for name in names], env, port, self._on_pod_end)
+
+    def _supplies(self, job: LoadJob) -> Supplies:
+        load = self._load
+        words = words_in([*load.env.values(), *load.options.values(), *load.launch.passed])
+        env = self._remote_environment(job)
+        return Supplies(folder=str(load.folder), extra=list(load.worker_files), words=words, env=env)
+
+    def _remote_environment(self, job: LoadJob, from_shell: Sequence[str] = ()) -> dict[str, str]:
+        """Return the variables of a worker on another machine."""
+        env = {name: os.environ[name] for name in from_shell} | self._environment | job_environment(job)
+        of_master = self._load.pods.master_environment if self._load.pods else {}
+        # The values to redact include this shell's secrets and the cluster's login, which a worker must not learn.
+        for name in ("PYTHONPATH", *of_master, LOGINS_VARIABLE, *environment_for_children()):
             env.pop(name, None)
         if table := self._guard.environment.get(host_table.VARIABLE):
             env[host_table.VARIABLE] = table
-        env |= environment_for_children(within="\n".join(env.values()))
-        return pods.workers([self._run.nodes_dir / name for name in names], env, port, self._on_pod_end)
+        return env | environment_for_children(within="\n".join(env.values()))
 
     def _without_password(self, address: str) -> str:
         """Return the address without its password, which Locust would show. The password goes into the environment."""
@@ -240,17 +259,10 @@ class LocustFleet:
 
     def _invite_workers(self) -> None:
         load, launch = self._load, self._load.launch
-        if launch.is_main_job:
-            command = ["locust"]
-        elif is_built_in(load.scenario):
-            command = ["locust", "-f", "-"]  # the master sends the file
-        else:  # it may not import our extension itself
-            files = ",".join(os.path.relpath(file) for file in load.locustfiles)
-            command = ["python", "-m", LOCUST_PROGRAM, "-f", files]
-        host = socket.gethostname() if launch.master_bind_host in EVERY_INTERFACE else launch.master_bind_host
-        command += ["--worker", "--master-host", host, "--master-port", str(launch.master_port)]
         waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
-        self._say(f"waiting for {waiting} with: {shlex.join(command)}")
+        self._say(f"waiting for {waiting} with: {worker_command(launch.master_bind_host, launch.master_port)}")
+        if not (key_environment() or is_loopback(launch.master_bind_host)):
+            self._say(f"anyone who reaches that port can join; set {KEY_VARIABLE} on both sides to prevent that")
         if is_loopback(launch.master_bind_host):
             self._say("the master listens on loopback; workers on other machines need --master-bind-host")
         elif loopback_ports([*load.hosts.values(), *load.targets]):

@@ -4,9 +4,10 @@ import os
 from importlib import resources
 from pathlib import Path
 
+from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE, is_built_in
 from swarmproof.targets.runtime.errors import TargetError
 
-SCENARIOS_PACKAGE = "swarmproof.locustfiles"
+__all__ = ["SCENARIOS_PACKAGE", "find_locustfiles", "find_scenario", "is_built_in", "scenario_names"]
 
 
 def scenario_names() -> list[str]:
@@ -41,8 +42,3 @@ def _find(name: str, beside: Path | None) -> list[Path]:
         f"there is no scenario {name!r}; the built-in ones are: {', '.join(scenario_names())} "
         "(or give the path of a locustfile)"
     )
-
-
-def is_built_in(scenario: Path) -> bool:
-    """Whether it came with the program; a file of the same name elsewhere is the user's own."""
-    return scenario.parent == Path(str(resources.files(SCENARIOS_PACKAGE)))

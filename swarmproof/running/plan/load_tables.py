@@ -132,6 +132,8 @@ class LoadTable(BaseModel):
     """Faults [wait for `on_start`](faults.md#phases-of-a-run), unless no user finishes it for this long."""
     workers: int = Field(0, ge=0, le=256)
     """Locust worker processes; 0 is one process for everything."""
+    files: list[PathText] = []
+    """Further files, folders or patterns for [remote workers](../guides/fleets.md#files), relative to the plan."""
     kubernetes: KubernetesTable | None = None
     """Run the workers [in Kubernetes](../guides/fleets.md#workers-in-kubernetes), as a `[load.kubernetes]` table."""
     host: str | None = None

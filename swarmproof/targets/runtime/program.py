@@ -5,6 +5,7 @@ import traceback
 from collections.abc import Callable
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
+from swarmproof.core.fleet_key import FleetKeyError, take_key
 from swarmproof.core.redaction import remember_process
 from swarmproof.core.redaction.streams import redact_writes
 from swarmproof.targets.runtime.ending import Terminated, install_signal_handlers
@@ -22,7 +23,7 @@ def common_errors() -> Errors:
     from swarmproof.targets.runtime.control import ControlError
     from swarmproof.targets.runtime.errors import TargetError
 
-    return ControlError, HistoryError, PluginError, RunDirectoryError, TargetError
+    return ControlError, FleetKeyError, HistoryError, PluginError, RunDirectoryError, TargetError
 
 
 def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors] = tuple) -> None:
@@ -33,6 +34,7 @@ def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors
     ignore_write_errors("stderr")
     install_signal_handlers()
     remember_process()
+    take_key()
     redact_writes("stderr")  # standard output is left to Printer: an exported history must pass unchanged
     try:
         check_memory()

@@ -19,6 +19,8 @@ CASE = json.loads(os.environ["ACCOUNT_CASE"])
 ADMITTED = CASE["admitted"]
 if not os.environ.get("ACCOUNT_UNRECORDED"):
     import_module("swarmproof.fleet.extension")
+else:  # like a worker in another language; plain Locust would be refused before the load
+    import_module("locust.runners").__version__ = -1
 ids = itertools.count(os.getpid() * 1000)
 
 

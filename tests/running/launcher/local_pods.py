@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from unittest import mock
 
-from swarmproof.running.launcher.pods import agent, files, job, manifest, worker
+from swarmproof.running.launcher.pods import agent, job, manifest, worker
 from swarmproof.targets.kubernetes_api import ApiUnreachable
 from swarmproof.targets.kubernetes_api.channel import STDOUT
 from swarmproof.targets.kubernetes_api.shared_socket import SharedSocket
@@ -48,7 +48,7 @@ def main() -> None:
     from swarmproof.running import pod_workers
 
     folder = Path(sys.argv.pop(1))
-    files.FILES = worker.FILES = f"{folder}/files"
+    worker.FILES = f"{folder}/files"
     pod_workers.is_this_machine = lambda name: False
     pod_workers.Cluster = mock.Mock()
     namespace = pod_workers.Cluster().namespace()

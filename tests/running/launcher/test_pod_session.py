@@ -46,45 +46,43 @@ def start(tmp_path):
         yield start
 
 
-def start_worker(session, folder, program, data=b"", port=0):
+def start_worker(session, program, data=b"", port=0):
     archive, log, exits = io.BytesIO(), bytearray(), queue.SimpleQueue()
     with zipfile.ZipFile(archive, "w") as files:
         files.writestr("data", data)
     session.send_files(archive.getvalue())
-    settings = {"arguments": ["-Sc", program], "locustfiles": [], "path": [], "cwd": f"{folder}/files"}
+    settings = {"arguments": ["-Sc", program], "locustfiles": [], "path": [], "cwd": "."}
     session.start_worker(settings | {"env": {"LONG": "x" * 100_000}}, port, log.extend, exits.put)
     return SimpleNamespace(log=log, exit_code=lambda: exits.get(timeout=30))
 
 
-def run_worker(session, folder, program, data=b""):
+def run_worker(session, program, data=b""):
     with socket.create_server(("127.0.0.1", 0)) as master:
         master.settimeout(30)
-        worker = start_worker(session, folder, CONNECT + program, data, master.getsockname()[1])
+        worker = start_worker(session, CONNECT + program, data, master.getsockname()[1])
         worker.connection = master.accept()[0]
         return worker
 
 
-def test_a_signal_reaches_a_worker_that_is_just_starting(start, tmp_path):
+def test_a_signal_reaches_a_worker_that_is_just_starting(start):
     _, session = start()
-    worker = start_worker(session, tmp_path, "import time; time.sleep(60)")
+    worker = start_worker(session, "import time; time.sleep(60)")
     session.signal_worker(signal.SIGTERM)
     assert worker.exit_code() == -signal.SIGTERM
 
 
-def test_a_child_that_keeps_the_output_open_does_not_hide_the_exit(start, tmp_path):
+def test_a_child_that_keeps_the_output_open_does_not_hide_the_exit(start):
     _, session = start()
-    worker = run_worker(
-        session, tmp_path, "import os; print('last') if os.fork() else (master.shutdown(1), master.recv(1))"
-    )
+    worker = run_worker(session, "import os; print('last') if os.fork() else (master.shutdown(1), master.recv(1))")
     with worker.connection:
         assert (worker.exit_code(), worker.log) == (0, b"last\n")
 
 
-def test_files_logs_and_last_reports_arrive_whole(start, tmp_path):
+def test_files_logs_and_last_reports_arrive_whole(start):
     (pod, session), data = start(), os.urandom(3 * WINDOW_BYTES)
     assert session.installation == {}
     program = "data = open('data', 'rb').read(); sys.stdout.buffer.write(data); master.sendall(data)"
-    worker = run_worker(session, tmp_path, program, data)
+    worker = run_worker(session, program, data)
     with worker.connection, worker.connection.makefile("rb") as reports:
         first = reports.read(len(data) - WINDOW_BYTES // 2)
         assert worker.exit_code() == 0
@@ -94,9 +92,9 @@ def test_files_logs_and_last_reports_arrive_whole(start, tmp_path):
 
 
 @pytest.mark.parametrize("end", ["signal", "closed", "lost pod", pytest.param("silence", marks=pytest.mark.extended)])
-def test_the_end_of_a_worker_is_reported_and_ends_the_pod(start, tmp_path, end):
+def test_the_end_of_a_worker_is_reported_and_ends_the_pod(start, end):
     pod, session = start()
-    worker = run_worker(session, tmp_path, "master.recv(1)")
+    worker = run_worker(session, "master.recv(1)")
     with worker.connection:
         if end == "signal":
             session.signal_worker(signal.SIGTERM)

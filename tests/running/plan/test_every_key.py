@@ -197,7 +197,7 @@ def acted_on(request) -> list[Any]:
     fleet = LocustFleet(RunDirectory(Path("run")), load, Mock(), print)
     job = [(one.command, one.env) for one in fleet.processes]
     targets = [arguments_of(table) for table in resolved.tables]
-    pods = plan.load.kubernetes  # tests/running/launcher/test_pod_manifest.py has its keys
+    pods = plan.load.kubernetes, load.worker_files  # tests/running/launcher/test_pod_manifest.py has its keys
     session = replace(request, plan=None, text="")
     return [resolved.schedule, resolved.start_order, resolved.network.isolated, targets, job, facts, session, pods]
 

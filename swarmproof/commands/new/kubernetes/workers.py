@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.commands.new.kubernetes import installation
 from swarmproof.commands.new.protocol import NewFilesError, load_template
-from swarmproof.running.launcher.pods.files import imported_packages
+from swarmproof.load.fleet.joining.files import imported_packages
 from swarmproof.running.launcher.pods.manifest import USER
 
 _REQUIREMENTS: Final = "# Packages that the workers need besides swarmproof. Add any others that your locustfile uses."

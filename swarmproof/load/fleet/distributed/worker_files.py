@@ -1,4 +1,4 @@
-"""Finds where a worker's copy of the project, in a pod, has behaved unlike the project on the master's machine.
+"""Finds where a worker's copy of the project has behaved unlike the project on the master's machine.
 
 When its users stop, a worker reports the paths that it did not find, what its listings showed, and what it has
 written. The master compares the first two with its own files, and keeps the last from passing for unchanged.

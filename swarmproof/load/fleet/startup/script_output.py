@@ -22,6 +22,7 @@ MARK: Final = "script  "
 #: The name of the log handler whose lines are marked.
 SCRIPT_HANDLER: Final = "swarmproof.script"
 HOST_MARK: Final = "host  "
+FLEET_MARK: Final = "fleet  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
 #: So many different lines are counted at a time.
@@ -96,6 +97,11 @@ def announce_host(line: str) -> None:
     print(HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
 
 
+def announce_fleet(line: str) -> None:
+    """In a master: have the supervisor print a line about joining workers."""
+    print(FLEET_MARK + redact(line), file=sys.__stdout__, flush=True)
+
+
 class ScriptOutput:
     """Follows the logs of the Locust processes."""
 
@@ -144,7 +150,7 @@ class ScriptOutput:
         lines = [
             line.rstrip("\r")
             for line in data.decode("utf-8", "replace").split("\n")
-            if line.startswith((MARK, HOST_MARK))
+            if line.startswith((MARK, HOST_MARK, FLEET_MARK))
         ]
         if start > offset and lines:
             lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")

@@ -4,10 +4,13 @@ import os
 import site
 import sys
 import sysconfig
+from collections.abc import Mapping
 from functools import cache
+from importlib import resources
 from pathlib import Path
 from typing import Any, Final
 
+SCENARIOS_PACKAGE: Final = "swarmproof.locustfiles"
 #: More than a run could send.
 _MAX_OPENED: Final = 20_000
 
@@ -26,6 +29,30 @@ def is_installed(file: Path) -> bool:
     return any(map(file.resolve().is_relative_to, _installed_folders()))
 
 
+def is_built_in(scenario: Path) -> bool:
+    """Whether it came with the program; a file of the same name elsewhere is the user's own."""
+    return scenario.parent == Path(str(resources.files(SCENARIOS_PACKAGE)))
+
+
+def user_modules() -> dict[str, Path]:
+    """Return the files of the imported modules that are not installed, by name. The main program is left out."""
+    installed = tuple(os.path.join(folder, "") for folder in _installed_folders())  # saves resolving most paths
+    found = {}
+    for name, module in sys.modules.copy().items():
+        path = getattr(module, "__dict__", {}).get("__file__")
+        if not isinstance(path, str) or path.startswith(installed) or module is sys.modules["__main__"]:
+            continue
+        if os.path.isfile(path) and not is_installed(file := Path(os.path.abspath(path))):
+            found[name] = file
+    return found
+
+
+def import_roots(modules: Mapping[str, Path]) -> dict[str, str]:
+    """Return each module's file with the entry of the import path in which it was found."""
+    depths = {file: name.count(".") + (file.stem == "__init__") for name, file in modules.items()}
+    return {str(file): str(file.parents[min(depth, len(file.parents) - 1)]) for file, depth in depths.items()}
+
+
 class UsedFiles:
     """Create it just before the locustfiles are imported."""
 
@@ -42,13 +69,7 @@ class UsedFiles:
 
     def modules(self) -> dict[str, str]:
         """The file of each of the user's modules, and the entry of the import path in which it was found."""
-        found = {}
-        for name in sys.modules.keys() - self._modules_before:
-            path = getattr(sys.modules[name], "__dict__", {}).get("__file__")
-            if isinstance(path, str) and os.path.isfile(path) and not is_installed(file := Path(os.path.abspath(path))):
-                depth = name.count(".") + (file.stem == "__init__")
-                found[str(file)] = str(file.parents[min(depth, len(file.parents) - 1)])
-        return found
+        return import_roots({name: file for name, file in user_modules().items() if name not in self._modules_before})
 
     def opened(self) -> list[str]:
         """The other files that were read."""

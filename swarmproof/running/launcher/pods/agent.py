@@ -21,7 +21,6 @@ import tempfile
 import threading
 import time
 import traceback
-import zipfile
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -29,6 +28,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
+from swarmproof.load.fleet.joining.archive import locate, unpack, within
 from swarmproof.targets.kubernetes_api.multiplexer import (
     ARCHIVE,
     EXIT,
@@ -47,8 +47,6 @@ from swarmproof.targets.kubernetes_api.tunnel_loop import TunnelLoop
 #: The pod's writable volume, and the folder in it that gets the files.
 SCRATCH: Final = "/tmp"
 FILES: Final = f"{SCRATCH}/files"
-#: The start of a built-in scenario's path, which stands for their folder in the image.
-BUILT_IN: Final = "built-in:"
 #: The abstract socket on which the container's main process waits for the agent, and then for its end.
 MAIN_SOCKET: Final = "\0swarmproof-worker"
 HEARTBEAT_S: Final = 1.0
@@ -165,7 +163,7 @@ class _Agent:
     def _run_worker(self, start: dict[str, Any]) -> None:
         try:
             self._worker = self._start_worker(start)
-        except OSError as error:
+        except (OSError, ValueError) as error:
             self._loop.send(LOG, payload=f"cannot start the worker: {error}\n".encode())
             self._loop.send(EXIT, payload=b"126")
             return
@@ -183,22 +181,21 @@ class _Agent:
         return answer.get()
 
     def _start_worker(self, start: dict[str, Any]) -> "subprocess.Popen[bytes]":
-        with self._archive, zipfile.ZipFile(self._archive) as archive:
-            for member in archive.infolist():
-                os.chmod(archive.extract(member, FILES), member.external_attr >> 16 & 0o700 | 0o600)
-        os.makedirs(start["cwd"], exist_ok=True)
+        with self._archive:
+            unpack(self._archive, FILES)
+        os.makedirs(cwd := within(FILES, start["cwd"]), exist_ok=True)
         listener = socket.create_server(("127.0.0.1", 0))
         _in_thread(self._accept, listener)
         env = {**os.environ, **start["env"]}
-        if path := [*start["path"], *filter(None, [os.environ.get("PYTHONPATH")])]:
+        if path := [*(within(FILES, one) for one in start["path"]), *filter(None, [os.environ.get("PYTHONPATH")])]:
             env["PYTHONPATH"] = os.pathsep.join(path)
-        files = ",".join(file.replace(BUILT_IN, f"{_package()}/locustfiles/", 1) for file in start["locustfiles"])
+        files = ",".join(locate(file, FILES, str(_package())) for file in start["locustfiles"])
         return subprocess.Popen(
             [sys.executable, *start["arguments"], "-f", files, "--master-port", str(listener.getsockname()[1])],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            cwd=start["cwd"],
+            cwd=cwd,
             env=env,
         )
 

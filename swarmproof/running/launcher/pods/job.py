@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.joining.files import Bundle
 from swarmproof.load.fleet.startup.jobs import GATEWAY_VARIABLE
 from swarmproof.running.launcher.last_words import last_words
 from swarmproof.running.launcher.pods import status
 from swarmproof.running.launcher.pods.agent import installation
-from swarmproof.running.launcher.pods.files import Bundle
 from swarmproof.running.launcher.pods.gateway import Gateway
 from swarmproof.running.launcher.pods.manifest import CONTAINER, PERMISSIONS, job_manifest
 from swarmproof.running.launcher.pods.session import COMMAND, Session

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
+from swarmproof.load.fleet.joining import archive as archive_module
 from swarmproof.running.launcher.pods import agent
 from swarmproof.targets.kubernetes_api import Channel, multiplexer, tunnel_loop
 from swarmproof.targets.kubernetes_api.multiplexer import (
@@ -70,7 +71,7 @@ class Session:
             window_bytes=agent.WINDOW_BYTES,
         )
         self._loop = self._tunnel.loop
-        self._tunnel.start(sources_of(module.__name__ for module in (multiplexer, tunnel_loop, agent)))
+        self._tunnel.start(sources_of(module.__name__ for module in (multiplexer, tunnel_loop, archive_module, agent)))
 
     def send_files(self, archive: bytes) -> None:
         for start in range(0, len(archive), PIECE_BYTES):

@@ -30,9 +30,9 @@ def run_with_workers(network: Network, folder: Path, *arguments: str) -> tuple[i
     fleet = ["--expect-workers", "2", "--master-bind-host", host.address, "--out", str(out)]
     out.mkdir()
     master = host.start(["env", "-C", str(out), sys.executable, "-m", "swarmproof", "run", *arguments, *fleet])
-    while "--worker " not in (line := master.read_line(WITHIN_S)):
+    while "swarmproof worker " not in (line := master.read_line(WITHIN_S)):
         pass
-    printed = shlex.split(line.partition(": ")[2].removeprefix("python -m "))
+    printed = shlex.split(line.partition(": ")[2])
     command = ["env", "-C", str(out), f"TMPDIR={out}", sys.executable, "-m", *printed]
     for name, clock_s in CLOCKS_S.items():
         network.host(name).start(command, clock_s=clock_s, own_disk=out)

@@ -1,4 +1,4 @@
-"""Which files workers in pods get, and what is refused before anything is created."""
+"""Which files remote workers get, and what is refused before anything is created."""
 
 import io
 import zipfile
@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.load.fleet.joining import files
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
 from swarmproof.running.launcher.inspection import inspect_locustfile
-from swarmproof.running.launcher.pods import files
 from swarmproof.targets.runtime.errors import TargetError
 
 KUBECONFIG = "apiVersion: v1\nclusters: []\ncontexts: []\n"
@@ -75,7 +75,7 @@ class U(locust.User):
     info = inspect_locustfile([Path("locustfile.py").absolute()])
     packed = bundle(info=info)
     assert names(packed) == {"project/locustfile.py", "lib/helper.py", "project/bodies/a"}
-    assert (packed.cwd, packed.import_path, info.hosts) == ("/tmp/files/project", ["/tmp/files/lib"], ["http://web"])
+    assert (packed.cwd, packed.import_path, info.hosts) == ("project", ["lib"], ["http://web"])
 
 
 @pytest.mark.parametrize("extra", [(), (".",), ("**",)])
@@ -95,7 +95,7 @@ def test_a_key_is_sent_if_the_plan_names_it():
 @pytest.mark.parametrize("name", ["staging.yaml", ".git", ".git/config", "env", "runs", "absent.csv", "*.absent"])
 def test_some_files_cannot_be_named(name):
     write(STRAY | {"locustfile.py": ""})
-    with pytest.raises(TargetError, match="files in"):
+    with pytest.raises(TargetError, match="`files`"):
         bundle(name)
 
 

@@ -1,4 +1,4 @@
-"""Chooses the files that workers in pods get, and packs them.
+"""Chooses the files that workers in pods and workers with the fleet key get, and packs them.
 
 They get the locustfiles, the user's modules that these import, the files that they read while they are imported or
 name in a string, the folders and patterns that they name, and the plan's `files`. Feeds stay here, because
@@ -17,17 +17,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.fleet_key import KEY_VARIABLE
 from swarmproof.core.listing import name_some
+from swarmproof.load.fleet.joining.archive import BUILT_IN, MAX_BYTES, MAX_FILES
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
-from swarmproof.load.fleet.startup.used_files import is_installed
+from swarmproof.load.fleet.startup.used_files import is_built_in, is_installed
 from swarmproof.records.run_directory import RUN_JSON
-from swarmproof.running.launcher.pods.agent import BUILT_IN, FILES
-from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.targets.runtime.errors import TargetError
 
-#: Each worker gets its own copy through the API server. Larger data belongs in a feed or in the image.
-MAX_BYTES: Final = 64 << 20
-MAX_FILES: Final = 5000
+#: Every worker has its own values of these.
+_MACHINE_VARIABLES: Final = frozenset({"HOME", "PATH", "HOSTNAME", "PWD", "PYTHONPATH", KEY_VARIABLE})
 _NAMES_SHOWN: Final = 12
 _SNIFFED_BYTES: Final = 64 * 1024
 _KUBECONFIG: Final = (
@@ -41,7 +40,7 @@ _SECRET_NAME: Final = re.compile(r"(?i)secret|credential|\.(env|key|p12|pfx|jks|
 
 @dataclass(frozen=True)
 class Bundle:
-    """The packed files. `cwd`, `locustfiles` and `import_path` are paths in a pod."""
+    """The packed files. `cwd`, `locustfiles` and `import_path` are relative to the top of the archive."""
 
     archive: bytes
     cwd: str
@@ -56,6 +55,14 @@ class Bundle:
 
     def describe(self) -> str:
         return f"{name_some(list(self.sizes), _NAMES_SHOWN)} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
+
+    def describe_withheld(self) -> str:
+        return ", ".join(f"{name} ({reason})" for name, reason in self.withheld.items())
+
+    def unsent_variables(self, sent: Iterable[str]) -> list[str]:
+        """Return the variables of this process that the script reads, and that are not among those `sent`."""
+        known = _MACHINE_VARIABLES.union(sent)
+        return [name for name in self.variables if name in os.environ and name not in known]
 
 
 def make_bundle(
@@ -79,6 +86,21 @@ def make_bundle(
         choice.add_named(word, folder)
     choice.add_named_groups()
     return choice.pack()
+
+
+def bundle_of_locustfiles(locustfiles: Sequence[Path]) -> Bundle:
+    """Pack no more than Locust's `-f -` would send. Errors: TargetError."""
+    choice = _Choice(locustfiles, Path())
+    for file in locustfiles:
+        if not is_built_in(file):
+            choice.add(file)
+    return choice.pack()
+
+
+def words_in(values: Iterable[object]) -> list[str]:
+    """Return the parts of options, arguments and variables that may name a file."""
+    texts = (str(one) for value in values for one in (value if isinstance(value, list) else [value]))
+    return [part for text in texts for part in {text, text.partition("=")[2]}]
 
 
 def imported_packages(locustfile: Path) -> set[str]:
@@ -110,14 +132,14 @@ class _Choice:
         """A file that is named exactly is sent even if it looks like a secret, such as a client's key."""
         path = _absolute(self._folder / pattern)
         if path.exists() and (reason := _why_never(path)):
-            raise TargetError(f"files in [load.kubernetes]: {pattern} is {reason}, which workers never get")
+            raise TargetError(f"the workers' `files`: {pattern} is {reason}, which workers never get")
         if path.is_file():
-            self._add(path)
+            self.add(path)
             return
         matches = [path] if path.is_dir() else glob.glob(pattern, root_dir=self._folder, recursive=True)
         found = [file for match in matches for file in _files_in(_absolute(self._folder / match))]
         if not found:
-            raise TargetError(f"files in [load.kubernetes]: there is no file {pattern} in {self._folder}")
+            raise TargetError(f"the workers' `files`: there is no file {pattern} in {self._folder}")
         for file in found:
             self._add_unless_secret(file)
 
@@ -126,7 +148,7 @@ class _Choice:
         if file in self._scanned or is_built_in(file) or (is_installed(file) and file not in self._locustfiles):
             return
         self._scanned.add(file)
-        self._add(file)
+        self.add(file)
         self._roots |= dict.fromkeys([root] if root else [])
         try:
             tree = ast.parse(file.read_bytes())
@@ -170,15 +192,15 @@ class _Choice:
         if reason := _why_never(file) or _why_private(file, inner):
             self._withheld[file] = reason
         else:
-            self._add(file)
+            self.add(file)
 
-    def _add(self, file: Path) -> None:
+    def add(self, file: Path) -> None:
         self._files[file] = file.stat().st_size
         if len(self._files) > MAX_FILES or sum(self._files.values()) > MAX_BYTES:
             largest = _shown(max(self._files, key=self._files.__getitem__))
             raise TargetError(
                 f"workers can get at most {MAX_FILES} files and {MAX_BYTES >> 20} MiB, and the largest is {largest}; "
-                "read large data with Feed, whose file stays here, or put it into the image"
+                "read large data with Feed, whose file stays here, or put it on the workers' machines or image"
             )
 
     def _is_in_project(self, name: str) -> bool:
@@ -204,23 +226,23 @@ class _Choice:
         """The files keep their places relative to each other and to the working directory."""
         top = os.path.commonpath([self._cwd, *(file.parent for file in self._files)])
 
-        def in_pod(path: Path) -> str:
-            return os.path.normpath(os.path.join(FILES, os.path.relpath(path, top)))
+        def in_archive(path: Path) -> str:
+            return os.path.relpath(path, top)
 
         archive = io.BytesIO()
         with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as packed:
             for file in self._files:
                 try:
-                    packed.write(file, os.path.relpath(file, top))
+                    packed.write(file, in_archive(file))
                 except OSError as error:
                     raise TargetError(f"cannot read {_shown(file)} for the workers: {error.strerror}") from error
         automatic = {self._cwd, *(file.parent for file in self._locustfiles)}
         roots = [root for root in self._roots if root not in automatic and root.is_relative_to(top)]
         return Bundle(
             archive.getvalue(),
-            in_pod(self._cwd),
-            [f"{BUILT_IN}{file.name}" if is_built_in(file) else in_pod(file) for file in self._locustfiles],
-            [in_pod(root) for root in roots],
+            in_archive(self._cwd),
+            [f"{BUILT_IN}{file.name}" if is_built_in(file) else in_archive(file) for file in self._locustfiles],
+            [in_archive(root) for root in roots],
             {_shown(file): size for file, size in self._files.items()},
             {_shown(file): reason for file, reason in self._withheld.items() if file not in self._files},
             sorted(self._variables),

@@ -1,0 +1,64 @@
+"""A Locust worker's side of joining: it sends its versions and the digests of its script before it reports ready."""
+
+import logging
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from pathlib import Path
+from typing import Any
+
+from swarmproof.load.fleet.joining.channel import checking_key, exit_with_error
+from swarmproof.load.fleet.joining.messages import (
+    DECISION,
+    INTRODUCTION,
+    MASTER_VARIABLE,
+    Decision,
+    Introduction,
+    version_of,
+)
+from swarmproof.load.fleet.joining.notices import printable
+from swarmproof.load.fleet.joining.scripts import describe_script
+from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
+from swarmproof.load.own_options import is_planned
+
+logger = logging.getLogger("swarmproof.fleet")
+
+
+def introduce_workers() -> None:
+    """Call it once, as early as possible in the import of the locustfile."""
+    around_connecting(_Introducer().connecting)
+
+
+class _Introducer:
+    def __init__(self) -> None:
+        self._start_folder = Path.cwd()
+        self._is_admitted = False
+
+    @contextmanager
+    def connecting(self, runner: Any) -> Iterator[None]:
+        if DECISION in runner.custom_messages:  # a retry, which may reach another master
+            runner.send_message(INTRODUCTION, self._introduction)
+            yield
+            return
+        self._introduction: Introduction = Introduction(
+            version=version_of("swarmproof"),
+            locust=version_of("locust"),
+            master=os.environ.pop(MASTER_VARIABLE, ""),
+            script=describe_script(runner.environment, self._start_folder),
+        )
+        runner.register_message(DECISION, self._on_decision)
+        runner.send_message(INTRODUCTION, self._introduction)
+        # A supervisor's workers have its key, and the agent of a pod would take the check for the worker's connection.
+        has_same_key = is_planned(runner.environment.parsed_options)
+        with nullcontext() if has_same_key else checking_key(runner.master_host, runner.master_port):
+            yield
+        if not self._is_admitted and runner.environment.parsed_locustfiles:
+            logger.warning("the master runs plain Locust or a swarmproof before %s", version_of("swarmproof"))
+
+    def _on_decision(self, msg: Any, **_: Any) -> None:
+        decision: Decision = msg.data
+        if decision["refusal"]:
+            exit_with_error(f"the master refused this worker: {decision['refusal']}")
+        self._is_admitted = True
+        for warning in decision["warnings"]:
+            logger.warning("this worker joins, but %s", printable(warning))

@@ -1,0 +1,38 @@
+"""A master's messages about joining workers, which must reach the console also under a supervisor."""
+
+import logging
+from typing import Final
+
+from swarmproof.load.fleet.startup.script_output import announce_fleet
+
+logger = logging.getLogger("swarmproof.fleet")
+
+#: Peers decide how many there are, and parts of their text.
+_MAX_NOTICES: Final = 200
+_MAX_CHARS: Final = 2000
+
+
+def printable(text: str) -> str:
+    """Return a peer's text as one line that cannot control a terminal."""
+    return "".join(char if char.isprintable() else " " for char in text[:_MAX_CHARS])
+
+
+class _Notices:
+    def __init__(self) -> None:
+        self.is_supervised = False
+        self._shown: set[str] = set()
+
+    def show(self, text: str, level: int = logging.WARNING) -> None:
+        """Show each text once."""
+        if (text := printable(text)) in self._shown or len(self._shown) >= _MAX_NOTICES:
+            return
+        self._shown.add(text)
+        if len(self._shown) == _MAX_NOTICES:
+            text += " (further messages about joining workers are not shown)"
+        if self.is_supervised:
+            announce_fleet(text)
+        else:
+            logger.log(level, "%s", text)
+
+
+NOTICES: Final = _Notices()

@@ -1,0 +1,60 @@
+"""Describes the script of a Locust process, and compares a worker's with the master's."""
+
+import hashlib
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from swarmproof.core.listing import name_some
+from swarmproof.load.fleet.joining.messages import Script
+from swarmproof.load.fleet.startup.used_files import is_installed, user_modules
+
+
+class ScriptMismatch(NamedTuple):
+    text: str
+    #: Whether the worker has another version of the master's locustfile. Other differences are often intended, such
+    #: as a file with the load shape on the master, or a module with each machine's settings.
+    is_other_version: bool = False
+
+
+def locustfiles_of(environment: Any, start_folder: Path) -> list[Path]:
+    """`start_folder` is the working directory before the script could change it."""
+    return [start_folder / file for file in environment.parsed_locustfiles or ()]
+
+
+def digest_of(file: Path) -> str:
+    """Line endings do not count, because Git and `-f -` change them. A file that cannot be read gives ""."""
+    with suppress(OSError):
+        return hashlib.sha256(b"\n".join(file.read_bytes().splitlines())).hexdigest()[:16]
+    return ""
+
+
+def describe_script(environment: Any, start_folder: Path) -> Script:
+    files = locustfiles_of(environment, start_folder)
+    known = {file.stem for file in files}
+    return Script(
+        locustfiles=[[file.name, digest_of(file)] for file in files],
+        modules={name: digest_of(file) for name, file in user_modules().items() if name not in known},
+        is_built_in=all(map(is_installed, files)),
+        user_classes=[user.__name__ for user in environment.user_classes],
+    )
+
+
+def compare_scripts(master: Script, worker: Script) -> ScriptMismatch | None:
+    only_master, only_worker = _unmatched(master, worker), _unmatched(worker, master)
+    found = []
+    if changed := only_master & only_worker:
+        found.append(f"its {name_some(sorted(changed))} differs from the master's")
+    if not (master["is_built_in"] and worker["is_built_in"]):  # the main job's workers start from another file
+        for side, names in (("master", only_master - changed), ("worker", only_worker - changed)):
+            found += [f"only the {side} runs {name_some(sorted(names))}"] if names else []
+    if modules := [name for name, digest in master["modules"].items() if worker["modules"].get(name, digest) != digest]:
+        found.append(f"its module {name_some(sorted(modules))} differs from the master's")
+    if lacking := set(master["user_classes"]).difference(worker["user_classes"]):
+        found.append(f"it lacks the user class {name_some(sorted(lacking))}")
+    return ScriptMismatch(", and ".join(found), bool(changed)) if found else None
+
+
+def _unmatched(script: Script, other: Script) -> set[str]:
+    digests = {digest for _, digest in other["locustfiles"]}
+    return {name for name, digest in script["locustfiles"] if digest and digest not in digests}

@@ -1,0 +1,9 @@
+import pytest
+
+from tests.load.fleet.joining.machines import Machines
+
+
+@pytest.fixture
+def machines(tmp_path):
+    with Machines(tmp_path) as machines:
+        yield machines
