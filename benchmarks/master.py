@@ -1,101 +1,242 @@
-"""What does a master cost that has 200 workers? CPU of the master process alone, with all our records on.
+"""What does a large fleet cost its master? `swarmproof run` beside Locust's master, with one stock HTTP script.
 
-    python -m benchmarks.master                       200 workers, a minute
-    python -m benchmarks.master --short               the same for 20 s
+    python -m benchmarks.master                                        250 and 1,000 workers, 40 s each
+    python -m benchmarks.master --workers 200 --seconds 600 --ours     the wait for the verdict of a long run
+    python -m benchmarks.master --workers 20 --real 2 20               the replay beside real workers
 
-The workers are simulated (`benchmarks.simulated_workers`): they do nothing but report every three seconds, as workers
-on other machines do. Exit code 1 when the master uses more than half a core, or has not heard everything.
+A few real workers send requests with ten names to a server that counts them, and `benchmarks.replayed_workers` repeats
+their messages. Our CPU time and memory include the supervisor. "Start" is the CPU time from the first connection until
+the tenth second of the load, and "steady" the rest of the load. The master of 1,000 may open 1,024 files.
+"Result" is the time from the end of the load until the exit, with the verdict, the report and the exports.
+
+Exit code 1 if a count is not the server's, or a budget is missed: twice Locust's CPU time from 1,000 workers on, a
+start whose cost per worker grows by half, or 5% of a run of ten minutes for its verdict and report.
 """
 
 import argparse
-import re
+import contextlib
+import json
+import os
+import random
+import resource
 import socket
+import socketserver
 import subprocess
 import sys
 import tempfile
+import threading
 import time
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 import psutil
 
-from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.progress import ProgressReader
-from swarmproof.records.run_directory import RunDirectory
+from benchmarks.replayed_workers import HOST_NAME, MASTER_FOLDER, Replay
 
-ROOT = Path(__file__).resolve().parent.parent
-LIMIT = 0.5
-START_WITHIN_S = 120.0
-SETTLE_S = 5.0
-END_WITHIN_S = 120.0
+MAX_CPU_RATIO: Final = 2.0
+LARGE_FLEET: Final = 1000
+MAX_START_GROWTH: Final = 1.5
+MAX_WAIT_SHARE: Final = 0.05
+LONG_RUN_S: Final = 600
+START_S: Final = 10.0
+USERS_EACH: Final = 4
+MEDIAN_S: Final = 0.005
+TIMEOUT_S: Final = 120.0
+
+SCRIPT: Final = """
+import random, socket
+from locust import FastHttpUser, between, task
+
+socket.gethostname = lambda: {host_name!r}
+
+class Customer(FastHttpUser):
+    wait_time = between(0, {longest_wait_s})
+
+    @task
+    def browse(self):
+        self.client.get(f"/page{{random.randrange(10)}}")
+"""
 
 
-def measure(workers: int, rate: float, seconds: float, folder: Path) -> bool:
-    """Print the figures; whether the master stayed within its limit and heard everything."""
+class Target(socketserver.ThreadingTCPServer):
+    """Answers after a varying time, and counts the requests."""
+
+    daemon_threads = True
+    request_queue_size = 1024
+    requests = 0
+    lock = threading.Lock()
+
+
+class _Handler(socketserver.StreamRequestHandler):
+    server: Target
+
+    def handle(self) -> None:
+        with contextlib.suppress(ConnectionError):
+            for line in self.rfile:
+                if line == b"\r\n":
+                    with self.server.lock:
+                        self.server.requests += 1
+                    time.sleep(MEDIAN_S * random.lognormvariate(0, 0.5))
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+
+
+@dataclass(frozen=True, slots=True)
+class Fleet:
+    workers: int
+    real: int
+    rate: float
+    seconds: int
+
+
+@dataclass(frozen=True, slots=True)
+class Cost:
+    start_s: float
+    steady_share: float
+    memory_bytes: int
+    bytes_per_worker_s: float
+    wait_s: float
+    wait_cpu_s: float
+    served: int
+    counted: int
+
+
+def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
+    """Run one master with its fleet, and leave the logs and the run in `folder`."""
+    script = SCRIPT.format(host_name=HOST_NAME.decode(), longest_wait_s=2 * USERS_EACH / fleet.rate)
+    (folder / "locustfile.py").write_text(script)
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = str(listener.getsockname()[1])
-    run = RunDirectory(folder / "run")
-    command = [sys.executable, "-m", "locust", "-f", str(ROOT / "locustfiles" / "envelope.py"), "--master"]
-    command += ["--master-bind-host", "127.0.0.1", "--master-bind-port", port, "--expect-workers", str(workers)]
-    command += ["--enable-rebalancing", "--headless", "--only-summary", "-u", str(workers * 10)]
-    command += ["-r", str(workers * 10), "-t", f"{round(seconds + SETTLE_S + 5)}s", "--run-dir", str(run.path)]
-    simulate = [sys.executable, "-m", "benchmarks.simulated_workers"]
-    with (folder / "master.log").open("wb") as log:
-        master = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)
-    simulated = subprocess.Popen(
-        [*simulate, "--port", port, "--workers", str(workers), "--rate", str(rate)],
-        cwd=ROOT,
-        stdout=subprocess.PIPE,
-        text=True,
+        port = listener.getsockname()[1]
+    copies, users = fleet.workers // fleet.real, USERS_EACH * fleet.workers
+    open_files = 1024 + max(0, fleet.workers - LARGE_FLEET)
+    with contextlib.ExitStack() as stack:
+        target = stack.enter_context(Target(("127.0.0.1", 0), _Handler))
+        threading.Thread(target=target.serve_forever, daemon=True).start()
+        stack.callback(target.shutdown)
+        replay = stack.enter_context(contextlib.closing(Replay(port, copies)))
+
+        def start(name: str, arguments: str) -> "subprocess.Popen[bytes]":
+            command = ["sh", "-c", f'ulimit -n {open_files}; exec "$@"', "sh", sys.executable, "-m", *arguments.split()]
+            with (folder / f"{name}.log").open("ab") as log:
+                child = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=log, stderr=log))
+            stack.callback(_end, child)
+            return child
+
+        program = "swarmproof run" if is_ours else "locust --master --headless --only-summary --json-file locust"
+        master = start(
+            "master",
+            f"{program} -f locustfile.py -H http://127.0.0.1:{target.server_address[1]} -u {users} -r {users} "
+            f"-t {fleet.seconds}s --stop-timeout 5 --expect-workers {fleet.workers} "
+            f"--master-bind-host 127.0.0.1 --master-bind-port {port}",
+        )
+
+        def replay_until(condition: Callable[[], object]) -> None:
+            deadline = time.monotonic() + fleet.seconds + TIMEOUT_S
+            while not condition():
+                if master.returncode is not None or time.monotonic() > deadline:
+                    raise SystemExit(f"the run failed:\n{(folder / 'master.log').read_text(errors='replace')[-2000:]}")
+                replay.step()
+                master.poll()
+
+        replay_until(lambda: _is_listening(port))
+        worker = "swarmproof.load.fleet.locust_with_records" if is_ours else "locust"
+        for _ in range(fleet.real):
+            start("workers", f"{worker} -f locustfile.py --worker --master-host 127.0.0.1 --master-port {replay.port}")
+        replay_until(lambda: replay.sent_bytes)
+        idle_cpu_s, _ = _usage(master.pid)
+        replay_until(lambda: replay.began_s and time.monotonic() > replay.began_s + min(START_S, fleet.seconds / 4))
+        (started_cpu_s, _), steady_at_s, sent_bytes = _usage(master.pid), time.monotonic(), replay.sent_bytes
+        replay_until(lambda: time.monotonic() > replay.began_s + fleet.seconds - 1)
+        (cpu_s, memory_bytes), steady_s = _usage(master.pid), time.monotonic() - steady_at_s
+        sent_bytes = replay.sent_bytes - sent_bytes
+        earlier_cpu_s = sum(os.times()[2:4])  # of the children that have ended
+        replay_until(lambda: master.returncode is not None)
+        return Cost(
+            start_s=started_cpu_s - idle_cpu_s,
+            steady_share=(cpu_s - started_cpu_s) / steady_s,
+            memory_bytes=memory_bytes,
+            bytes_per_worker_s=sent_bytes / steady_s / fleet.workers,
+            wait_s=time.monotonic() - replay.began_s - fleet.seconds,
+            wait_cpu_s=sum(os.times()[2:4]) - earlier_cpu_s - cpu_s,
+            served=target.requests * copies,
+            counted=_counted(folder, is_ours=is_ours),
+        )
+
+
+def _end(child: "subprocess.Popen[bytes]") -> None:
+    """A master that cannot keep up with its messages does not get to its signals."""
+    child.terminate()
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        child.wait(START_S)
+    child.kill()
+
+
+def _is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def _usage(pid: int) -> tuple[float, int]:
+    """Return the CPU time and the memory of a process with its descendants."""
+    processes = [psutil.Process(pid), *psutil.Process(pid).children(recursive=True)]
+    return sum(sum(each.cpu_times()[:4]) for each in processes), sum(each.memory_info().rss for each in processes)
+
+
+def _counted(folder: Path, *, is_ours: bool) -> int:
+    if not is_ours:
+        return sum(row["num_requests"] for row in json.loads((folder / "locust.json").read_text()))
+    rows = json.loads((folder / "runs" / "latest" / "requests.json").read_text())
+    return sum(row["count"] for row in rows if row["time"] == "response")
+
+
+def _row(name: str, fleet: Fleet, cost: Cost, locust: Cost | None) -> str:
+    start, steady = f"{cost.start_s:.2f} s", f"{cost.steady_share:.1%}"
+    if locust and locust.start_s and locust.steady_share:
+        start += f" ({cost.start_s / locust.start_s:.2f} x)"
+        steady += f" ({cost.steady_share / locust.steady_share:.2f} x)"
+    return (
+        f"| {name} | {fleet.workers} ({fleet.real}) | {start} | {steady} | {cost.memory_bytes / 1e6:.0f} | "
+        f"{cost.bytes_per_worker_s / 1e3:.1f} | {cost.wait_s:.1f} s ({cost.wait_cpu_s:.1f}) | "
+        f"{cost.counted} of {cost.served} |"
     )
-    try:
-        line = _wait_for_load(run, workers, master)
-        time.sleep(SETTLE_S)
-        process = psutil.Process(master.pid)
-        before, began = process.cpu_times(), time.monotonic()
-        memory = process.memory_info().rss
-        time.sleep(seconds)
-        after, took_s = process.cpu_times(), time.monotonic() - began
-        share = (after.user + after.system - before.user - before.system) / took_s
-        grown = process.memory_info().rss - memory
-        master.wait(END_WITHIN_S)
-        said, _ = simulated.communicate(timeout=END_WITHIN_S)
-    finally:
-        for child in (master, simulated):
-            if child.poll() is None:
-                child.kill()
-                child.wait()
-    reported = int(re.search(r"reports of (\d+)", said)[1])  # type: ignore[index]
-    heard = LatencyStore.load(run).summary().count
-    print(f"workers                    {line['workers']}, each reports every 3 s and does {rate:g} requests a second")
-    print(f"CPU of the master          {share:.1%} of one core (limit {LIMIT:.0%})")
-    print(f"a report costs             {share / (workers / 3) * 1000:.2f} ms")
-    print(f"memory                     {memory / 1e6:.0f} MB, {grown / 1e6:+.1f} MB in {took_s:.0f} s")
-    print(f"requests reported / heard  {reported} / {heard}")
-    return share < LIMIT and reported == heard
 
 
-def _wait_for_load(run: RunDirectory, workers: int, master: "subprocess.Popen[bytes]") -> dict[str, object]:
-    reader = ProgressReader(run)
-    deadline = time.monotonic() + START_WITHIN_S
-    while time.monotonic() < deadline and master.poll() is None:
-        for line in reader.read_new():
-            if line["workers"] == workers and line["count"]:
-                return line
-        time.sleep(0.2)
-    log = (run.path.parent / "master.log").read_text(errors="replace")
-    raise SystemExit(f"the master did not begin with {workers} workers:\n{log[-2000:]}")
+def _meets_budgets(fleet: Fleet, ours: Cost, locust: Cost | None) -> bool:
+    is_costly = locust and fleet.workers >= LARGE_FLEET and ours.steady_share > MAX_CPU_RATIO * locust.steady_share
+    is_late = fleet.seconds >= LONG_RUN_S and ours.wait_s > MAX_WAIT_SHARE * fleet.seconds
+    return ours.counted == ours.served and not is_costly and not is_late
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else "")
-    parser.add_argument("--workers", type=int, default=200)
-    parser.add_argument("--rate", type=float, default=1000.0, help="requests a second of each worker")
-    parser.add_argument("--seconds", type=float, default=60.0)
-    parser.add_argument("--short", action="store_true", help="20 s")
-    arguments = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="swarmproof-master-") as folder:
-        seconds = 20.0 if arguments.short else arguments.seconds
-        return 0 if measure(arguments.workers, arguments.rate, seconds, Path(folder)) else 1
+    parser.add_argument("--workers", type=int, nargs="+", default=[250, LARGE_FLEET])
+    parser.add_argument("--real", type=int, nargs="+", default=[2], help="how many of the workers are real")
+    parser.add_argument("--rate", type=float, default=20.0, help="requests a second of each worker, at most")
+    parser.add_argument("--seconds", type=int, default=40)
+    parser.add_argument("--ours", action="store_true", help="skip Locust's master")
+    parser.add_argument("--keep", type=Path, help="leave the logs and runs in this folder")
+    given = parser.parse_args()
+    fleets = [Fleet(size, real, given.rate, given.seconds) for size in sorted(given.workers) for real in given.real]
+    if any(fleet.workers % fleet.real for fleet in fleets):
+        parser.error("--workers must be a multiple of --real")
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each copy has two descriptors
+    print("| master | workers (real) | start, CPU | steady, of a core | MB | KB/s each | result (CPU s) | requests |")
+    print("|---|---|---|---|---|---|---|---|", flush=True)
+    is_met, starts_s = True, {}
+    with tempfile.TemporaryDirectory(prefix="swarmproof-master-") as scratch:
+        for fleet in fleets:
+            costs: dict[str, Cost] = {}
+            for name in ["swarmproof"] if given.ours else ["Locust", "swarmproof"]:
+                prefix = f"{MASTER_FOLDER.decode()}-{name}-{fleet.workers}-"
+                folder = Path(tempfile.mkdtemp(prefix=prefix, dir=given.keep or scratch))
+                cost = measure(fleet, folder, is_ours=name == "swarmproof")
+                print(_row(name, fleet, cost, costs.get("Locust")), flush=True)
+                costs[name] = cost
+            is_met &= _meets_budgets(fleet, costs["swarmproof"], costs.get("Locust"))
+            starts_s[fleet.workers] = costs["swarmproof"].start_s / fleet.workers
+    return 0 if is_met and starts_s[max(starts_s)] <= MAX_START_GROWTH * starts_s[min(starts_s)] else 1
 
 
 if __name__ == "__main__":

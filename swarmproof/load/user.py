@@ -22,13 +22,13 @@ from locust import User, events
 from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
+from swarmproof.core.open_files import raise_descriptor_limit
 from swarmproof.load import options
 from swarmproof.load.calls.hooks import defines
 from swarmproof.load.client import BaseClient, Client
 from swarmproof.load.connections.transport import Endpoint, client_context
 from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.engine.descriptors import raise_descriptor_limit
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)

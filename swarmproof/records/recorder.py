@@ -116,7 +116,7 @@ class Recorder:
         return taken
 
     def flush(self) -> dict[str, object]:
-        """Write what was handed on since the last call; gives the latency delta, for the master."""
+        """Write what was handed on since the last call; gives the latency delta, with its "extent" in the file."""
         delta = self.latency.take()
         if delta["operations"] and self.names.limit is not None:
             delta["names"] = [self.names.limit, self.names.protected]
@@ -126,8 +126,8 @@ class Recorder:
             delta["metrics"] = metrics
         if self.warming_up:
             delta["warm_up"] = True
-        if self._latency_log:
-            self._latency_log.append(delta)
+        if self._latency_log and (extent := self._latency_log.append(delta)):
+            delta["extent"] = extent
         self.violations.flush()
         self.breakers.flush()
         if self.operations:

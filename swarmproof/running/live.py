@@ -23,6 +23,7 @@ from swarmproof.report.numbers import count, duration, rate, some
 from swarmproof.report.text.names import short_name, with_short_names
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.generator import backlog_text
 from swarmproof.targets.cluster import ClusterTarget
 
 # In a pipe: often enough to see that it lives, rare enough to be read in a CI log.
@@ -111,7 +112,10 @@ class LiveProgress:
             name = cluster.member_of(found.node).name if found is not None else None
             state = f"leader {name} (term {found.term})" if found is not None else "no leader"
             parts.append(f"{cluster.name}: {state}" if len(self._clusters) > 1 else state)
-        return "   ".join([*parts, *self._phase()])
+        return "   ".join([*parts, *self._backlog(), *self._phase()])
+
+    def _backlog(self) -> list[str]:
+        return [printable(text)] if (text := backlog_text(self._last)) else []
 
     def _phase(self) -> list[str]:
         """A load without faults is not a baseline for anything."""
@@ -158,6 +162,7 @@ class LiveProgress:
         if operations is not None:
             rows += [Text(), operations]
         rows.append(Text())
+        rows += [Text(f"workers {text}", style="yellow") for text in self._backlog()]
         rows += [Text(f"phase   {text}") for text in self._phase()]
         rows += [self._cluster(cluster) for cluster in self._clusters]
         rows += [

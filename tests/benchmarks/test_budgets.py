@@ -16,7 +16,7 @@ RUNS = {
     "short_run": ("--rounds=1", r"try orders.py` \| \d"),
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
     "failures": ("--rounds=2", r"with an id \| \d"),
-    "master": ("--workers=3 --seconds=1", r"heard +([1-9]\d*) / \1\n"),
+    "master": ("--workers=6 --seconds=8", r"swarmproof .* ([1-9]\d*) of \1 \|\n"),
     "websocket": ("--short --only=idle", BOUND),
 }
 

@@ -79,6 +79,13 @@ def test_the_panel_fits_the_terminal(height: int) -> None:
     assert any(text.startswith("and ") and text.endswith(" more") for text in lines)
 
 
+def test_a_worker_whose_records_are_behind_is_named() -> None:
+    printer, out = printer_on(40)
+    live = LiveProgress(printer, [], 60.0)
+    live.show(line(workers_behind=2, furthest_behind="box_1", backlog_bytes=7_500_000))
+    assert re.search(r"(?s)7\.5.*box_1", "\n".join(panel_text(live, printer, out)))
+
+
 def test_a_run_without_an_end_and_with_losses_says_so() -> None:
     printer, out = printer_on(40)
     live = LiveProgress(printer, [], None, upcoming=[(99.0, "kill leader")])

@@ -101,6 +101,10 @@ FEATURES = {
         "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[run-0]",
         "ground_truth/account/test_runs.py::test_all_missing_load_is_named[run-0]",
     ),
+    "merging during the run": (
+        "records/merging/test_merging.py::test_histograms_and_outages_equal_those_of_the_files[1]",
+        "records/merging/test_merging.py::test_the_sums_never_hide_damage",
+    ),
     "workers": (
         "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[workers-2]",
         "ground_truth/account/test_runs.py::test_all_missing_load_is_named[workers-2]",

@@ -89,6 +89,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "hear_out": ":wait_for_last_reports",
         **_in("records.step_progress:STALL_S", "AFTER_STOP_WITHIN_S WITHIN_S"),
     },
+    "load.engine.descriptors": {"raise_descriptor_limit": "core.open_files"},
     "load.fleet.recording.load_info": {"errors_of": "report.topics.failures"},
     "load.fleet.distributed.lost_workers": {"Roll": ":LostWorkers"},
     "load.fleet.monitoring.metrics": {"MetricsDoor": ":MetricsServer"},

@@ -12,7 +12,7 @@ from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.message_ages import bursts_without_ages
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
-from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Burst, Ending
+from swarmproof.records.measurements.bursts import GAP_NS, TOUCHING_S, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 
 #: Called before each name is read, so that a process with other work can yield.
@@ -112,7 +112,7 @@ def _coalesced(bursts: _Bursts) -> _Bursts:
     begin_s, end_s, total = -1.0, -math.inf, 0.0
     for first_s, last_s, count in sorted(bursts):
         if last_s > end_s:
-            if first_s > end_s + GAP_S / 2 or int(first_s) > begin_s:
+            if first_s > end_s + TOUCHING_S or int(first_s) > begin_s:
                 found.append((begin_s, end_s, total))
                 begin_s, total = max(first_s, end_s), 0.0
             end_s = last_s

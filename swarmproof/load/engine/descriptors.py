@@ -4,11 +4,6 @@ import os
 from collections.abc import Callable
 from typing import Final
 
-try:
-    import resource
-except ImportError:  # Windows has no such limit
-    resource = None  # type: ignore[assignment]
-
 from swarmproof.load.connections.transport import TlsFilter
 
 # One recv. Larger replies take several; a larger buffer would cost more to have than it saves.
@@ -29,15 +24,3 @@ def through_tls(recv: Callable[[int], bytes], tls: TlsFilter) -> Callable[[int],
                 return plain
 
     return recv_plain
-
-
-def raise_descriptor_limit() -> None:
-    """As many sockets as the system lets us have without asking: ten thousand users need ten thousand."""
-    if resource is None:
-        return
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft != hard:
-        try:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        except (ValueError, OSError):
-            pass  # macOS names a limit that it does not grant; connecting will tell

@@ -26,9 +26,10 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 from gevent import get_hub
 
+from swarmproof.core.open_files import raise_descriptor_limit
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.opening import loss, tls_loss
-from swarmproof.load.engine.descriptors import RECV_BYTES, raise_descriptor_limit
+from swarmproof.load.engine.descriptors import RECV_BYTES
 from swarmproof.load.engine.readiness import END, READ, WRITE, Readiness, best_readiness
 from swarmproof.load.engine.state import Columns
 from swarmproof.load.recording.failures import ConnectionLost

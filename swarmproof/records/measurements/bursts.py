@@ -3,7 +3,7 @@
 A burst is a series of requests of one name that ended in the same way and in the same second, took about equally long,
 and followed each other within `GAP_NS`. Only its edges are kept. So every longer pause between successes has exact
 ends, and a second has at most ten bursts of each sort; at a high rate it has one. The bursts of several processes are
-simply put side by side.
+put side by side, except for the quick successes that a master joins.
 """
 
 import struct
@@ -20,7 +20,12 @@ GAP_NS: Final = NS_PER_S // 10
 #: A quicker request has not waited, so only its end is kept. Slower ones are sorted by each doubling of this.
 WAIT_NS: Final = NS_PER_S // 4
 
+#: Successes of several processes or names that follow each other so closely count as one burst.
+TOUCHING_S: Final = GAP_NS / NS_PER_S / 2
+
 _STORED: Final = struct.Struct("<Bq4d")
+#: The same layout, for many at once.
+BURST: Final = np.dtype([("ending", "u1"), ("requests", "<i8"), ("times_s", "<f8", 4)])
 
 
 class Ending(IntEnum):

@@ -413,6 +413,14 @@ class Evidence:
 
     def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
         """What another has taken, whose clock is so many seconds behind. Errors: ValueError, TypeError."""
+        for key, seconds in taken.get("activity", {}).items():
+            for second, number in seconds.items() if key in self.activity else ():
+                self.activity[key][int(second) + shift_s] += int(number)
+        self.load.add(taken.get("load", {}), shift_s)
+        if taken.keys() - {"activity", "load"}:  # most reports of a fleet have nothing else
+            self._add_occasional(taken, shift_s)
+
+    def _add_occasional(self, taken: dict[str, Any], shift_s: int) -> None:
         for is_check, exception, line, task, *lacks_setup, count, message, after_loss in taken.get("raised", ()):
             place = Place(bool(is_check), str(exception), str(line), str(task), any(lacks_setup))
             raised = self.raised.setdefault(place, Raised(message=redact(str(message))))
@@ -431,11 +439,7 @@ class Evidence:
         for kind, subject, text, seconds in taken.get("observed", ()):
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
-        for key, counted in self.activity.items():
-            seconds = taken.get("activity", {}).get(key, {})
-            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.streams.add(taken.get("streams", {}), shift_s)
-        self.load.add(taken.get("load", {}), shift_s)
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

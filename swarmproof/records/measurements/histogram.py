@@ -32,6 +32,7 @@ _MERGE_AT = 128
 Ints = NDArray[np.int64]
 #: Indices, counts, minimum, maximum and sum, as `Histogram.pack` gives them.
 Packed = tuple[bytes, bytes, int, int, int]
+NO_TIMES: Packed = (b"", b"", HIGHEST_US, 0, 0)
 
 
 def bucket_indices(values_us: Ints) -> Ints:
@@ -188,7 +189,23 @@ def without_lowest(packed: Packed, keep: int, up_to_us: float) -> Packed:
         if dropped < count:
             rest = struct.pack("<I", count - dropped) + counts[4 * place + 4 :]
             return indices[2 * place :], rest, value_us, max_us, sum_us
-    return b"", b"", HIGHEST_US, 0, 0
+    return NO_TIMES
+
+
+def count_of(packed: Packed) -> int:
+    """Count the values of a packed histogram."""
+    return sum(struct.unpack(f"<{len(packed[1]) // 4}I", packed[1]))
+
+
+def lower_part(packed: Packed, rest: Packed) -> Packed:
+    """Return what `without_lowest` dropped to leave `rest`. It keeps the extremes of the whole."""
+    indices, counts, min_us, max_us, sum_us = packed
+    counts = counts[: len(counts) - len(rest[1])]
+    if rest[1] and (
+        shared := struct.unpack_from("<I", packed[1], len(counts))[0] - struct.unpack_from("<I", rest[1])[0]
+    ):
+        counts += struct.pack("<I", shared)
+    return indices[: len(counts) // 2], counts, min_us, max_us, sum_us - rest[4]
 
 
 class HistogramSum:

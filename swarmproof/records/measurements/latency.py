@@ -24,11 +24,12 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.measurements.bursts import Burst, Ending, from_bytes, to_bytes
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.measurements.histogram import Histogram, HistogramSum, checked, merge
-from swarmproof.records.measurements.latency_pages import Pages, Total, histogram_of, outcomes_of
+from swarmproof.records.measurements.histogram import NO_TIMES, Histogram, HistogramSum, checked, merge
+from swarmproof.records.measurements.latency_pages import Pages, Row, Total, histogram_of, outcomes_of
 from swarmproof.records.measurements.latency_recorder import (
     CANCELLED,
     FAILED,
+    INVALID_DELTA,
     NO_RESPONSE,
     OK,
     OUTCOMES,
@@ -40,6 +41,7 @@ from swarmproof.records.measurements.latency_recorder import (
     LatencyRecorder,
     Second,
     joined,
+    recorded_in,
     warm_up,
 )
 from swarmproof.records.measurements.listener_requests import ListenerRequests
@@ -47,6 +49,7 @@ from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.quick_failures import QuickFailures
 from swarmproof.records.measurements.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.merging.merged_file import MergedLatency
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import read_run_info
@@ -83,8 +86,6 @@ _ORDINARY_PERCENT = 99
 
 #: Users are counted once a second, and a worker's seconds are rounded: a smaller gap does not show that they had ended.
 _USERS_GONE_AFTER_S = 2
-
-_NO_TIMES = checked(Histogram().pack())
 
 _READING = "reading latencies"
 
@@ -176,24 +177,34 @@ class LatencyStore:
 
         The seconds are of the clock that the run itself was timed by, wherever and whenever it is read. A file that
         holds something else is told to `on_damage` and read no further. Errors: RunDirectoryError without it.
-        `pause` is called after each delta.
+        `pause` is called after each delta. The parts that the master has merged are not added up again.
         """
         load = _load_of_run(run)
         store = cls(_clock_of(load), load.start_ns, load.end_ns)
         if warm_ns := load.warm_up_end_ns:
             store.end_warm_up(warm_ns)
         paths = files_in(run, run.latency_dir, "*.msgpack")
-        for done, path in enumerate(paths):
+        merged = MergedLatency(run, store._clock, paths)
+        merged_files = len(merged.coverage)
+
+        def add(delta: Delta, files_done: float) -> None:
+            store.add(delta)
+            advance(_READING, files_done / (merged_files + len(paths)))
+            if pause is not None:
+                pause()
+
+        for delta, share in merged.deltas():
+            add(delta, share * merged_files)
+        for done, path in enumerate(paths, merged_files):
+            covered = merged.coverage[path.stem]
+            store.by_process[path.stem] += covered.requests
             with salvaging(run, path, RunDirectoryError):
                 try:
-                    for delta, share in deltas_with_share(path):
-                        store.add(delta)
-                        store.by_process[path.stem] += requests_in(delta)
-                        store.by_process[path.stem] += sum(count for *_, count in delta.get("listeners", ()))
-                        advance(_READING, (done + share) / len(paths))
-                        if pause is not None:
-                            pause()
-                except (ValueError, TypeError, KeyError, AttributeError, IndexError, OverflowError) as error:
+                    for begin, end in (*covered.gaps, (covered.end, None)):
+                        for delta, share in deltas_with_share(path, begin, end):
+                            add(delta, done + share)
+                            store.by_process[path.stem] += recorded_in(delta)
+                except INVALID_DELTA as error:
                     if on_damage is None:
                         raise RunDirectoryError(f"{path} is damaged: it contains invalid latency data") from error
                     on_damage(path)
@@ -204,7 +215,7 @@ class LatencyStore:
         """Add a recorder's delta. Errors: ValueError when it is not one."""
         exact_ns = shift_ns(delta["clock"], self._clock)
         shift_s = round(exact_ns / NS_PER_S)
-        self._blur_ns = max(self._blur_ns, abs(exact_ns - shift_s * NS_PER_S))
+        self._blur_ns = max(self._blur_ns, abs(exact_ns - shift_s * NS_PER_S), delta.get("blur_ns", 0))
         if span := delta.get("span"):
             first_ns, last_ns = span
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
@@ -215,28 +226,27 @@ class LatencyStore:
         if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
             limit, protected = delta["names"]
             self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)
+        for name, at_s, is_usual, outcomes, response, service, stored in delta.get("sums", ()):
+            self._add_row(self._row_of(name), at_s, (outcomes, checked(response), checked(service), stored), is_usual)
         for name, seconds in delta["operations"].items():
             operation = self._row_of(name)
             self.has_bursts &= "bursts" in delta
             bursts = delta.get("bursts", {}).get(name, {})
             for second, ((ok, failed, unknown, cancelled), response, service) in seconds.items():
                 at_s = int(second) + shift_s
-                self._newest_s = max(self._newest_s or at_s, at_s)
-                row = (ok, failed, unknown, cancelled), checked(response), checked(service)
-                self._totals[operation].add(row)
                 packed = bursts.get(second, ())
-                self._pages.add(operation, at_s, (*row, to_bytes(packed, int(second) + exact_ns / NS_PER_S)))
+                stored = to_bytes(packed, int(second) + exact_ns / NS_PER_S)
+                row = (ok, failed, unknown, cancelled), checked(response), checked(service), stored
                 without_response = sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
                 self.without_response[operation] += without_response
-                if not without_response:
-                    self._quick_failures.add(operation, row)
+                self._add_row(operation, at_s, row, not without_response)
                 if not span:  # written before there were spans
                     self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
         for name, seconds in delta.get("untimed", {}).items():
             operation = self._row_of(name)
             for second, count in seconds.items():
                 self._untimed_totals[operation] += count
-                self._untimed_pages.add(operation, int(second) + shift_s, ((count, 0, 0, 0), _NO_TIMES, _NO_TIMES))
+                self._untimed_pages.add(operation, int(second) + shift_s, ((count, 0, 0, 0), NO_TIMES, NO_TIMES))
         for operation, seconds in delta.get("waits", {}).items():
             for second, (response, service) in seconds.items():
                 waits = Histogram.unpack(response), Histogram.unpack(service)
@@ -244,6 +254,13 @@ class LatencyStore:
         if self._measured is not None and not delta.get("warm_up"):
             self._measured._name_limit = self._name_limit  # the same rows in both
             self.measured().add({**delta, "evidence": {}, "listeners": ()})
+
+    def _add_row(self, operation: str, at_s: int, row: Row, shows_usual_times: bool) -> None:
+        self._newest_s = max(self._newest_s or at_s, at_s)
+        self._totals[operation].add(row)
+        self._pages.add(operation, at_s, row)
+        if shows_usual_times:
+            self._quick_failures.add(operation, row)
 
     def end_warm_up(self, at_ns: int) -> None:
         """Start `measured`, which gets every further delta that is not marked as warm-up."""
@@ -534,24 +551,23 @@ class LatencyStore:
         return [totals[name] for totals in (self._totals, self._unanswered) for name in names if name in totals]
 
 
-def requests_in(delta: Delta) -> int:
-    """Count the requests of a delta, whatever their outcome."""
-    return sum(sum(outcomes) for seconds in delta["operations"].values() for outcomes, *_ in seconds.values())
-
-
 def read_deltas(path: Path) -> Iterator[Delta]:
     """The deltas of one file; ends quietly at a record that was cut off."""
     return (delta for delta, _ in deltas_with_share(path))
 
 
-def deltas_with_share(path: Path) -> Iterator[tuple[Delta, float]]:
-    """Each with the share of the file that has been read."""
+def deltas_with_share(path: Path, begin: int = 0, end: int | None = None) -> Iterator[tuple[Delta, float]]:
+    """Yield the deltas between two offsets, each with the share of the file that has been read."""
     with path.open("rb") as file:
         size_bytes = path.stat().st_size
+        file.seek(begin)
         unpacker = msgpack.Unpacker(file, strict_map_key=False, max_buffer_size=1 << 26)
         try:
             for delta in unpacker:
-                yield delta, unpacker.tell() / max(size_bytes, unpacker.tell())  # it may still grow
+                offset = begin + unpacker.tell()
+                yield delta, offset / max(size_bytes, offset)  # it may still grow
+                if offset == end:
+                    return
         except (msgpack.UnpackException, ValueError):
             return
 

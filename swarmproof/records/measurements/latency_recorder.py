@@ -5,10 +5,11 @@ up.
 """
 
 import time
+import zlib
 from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgpack
 import numpy as np
@@ -50,7 +51,30 @@ _TAKEN_WITHIN = 10
 #: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time;
 #: "bursts": operation -> second -> see `Bursts.pack`.
 #: "listeners": see `ListenerRequests.take`.
+#: A master's merged delta has "sums" in place of operations and bursts: [operation, second, whether it is of rows
+#: without failures, outcomes, packed response, packed service, stored bursts]. Its "blur_ns" says how far the seconds
+#: of its workers lie beside its own.
 Delta = dict[str, Any]
+#: What adding something else in place of a delta can raise.
+INVALID_DELTA = (ValueError, TypeError, LookupError, AttributeError, OverflowError)
+
+
+class Extent(NamedTuple):
+    """Where deltas are in their process's file. `crc32` is of the whole file up to `end`."""
+
+    begin: int = 0
+    end: int = 0
+    crc32: int = 0
+
+
+def requests_in(delta: Delta) -> int:
+    """Count the requests of a process's delta, whatever their outcome."""
+    return sum(sum(row[0]) for seconds in delta["operations"].values() for row in seconds.values())
+
+
+def recorded_in(delta: Delta) -> int:
+    """As `requests_in`, with the requests of listeners."""
+    return requests_in(delta) + sum(int(count) for *_, count in delta.get("listeners", ()))
 
 
 class LatencyRecorder:
@@ -260,10 +284,15 @@ class LatencyLog:
     def __init__(self, path: Path, process: str) -> None:
         self._file = Appender(path)
         self._process = process
+        self._last = Extent()
 
-    def append(self, delta: Delta) -> None:
-        if delta["operations"] or "evidence" in delta or "metrics" in delta or "listeners" in delta:
-            self._file.write(msgpack.packb(delta))
+    def append(self, delta: Delta) -> Extent | None:
+        """Return where the delta belongs in the file; None for an empty one, which is not written."""
+        if not (delta["operations"] or "evidence" in delta or "metrics" in delta or "listeners" in delta):
+            return None
+        self._file.write(data := msgpack.packb(delta))
+        self._last = Extent(self._last.end, self._last.end + len(data), zlib.crc32(data, self._last.crc32))
+        return self._last
 
     def close(self) -> None:
         self._file.close()

@@ -5,19 +5,31 @@ from pathlib import Path
 import msgpack
 
 from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
+from swarmproof.records.merging.merged_file import read_batches
 from swarmproof.records.run_directory import RunDirectory
 
 
 class LatencyTail:
-    """`store` has all that was written before the last `read_new`, including the warm-up."""
+    """`store` has all that was written before the last `read_new`, including the warm-up.
 
-    def __init__(self, run: RunDirectory, start_ns: int) -> None:
-        self.store = LatencyStore(clock_of_run(run), start_ns)
+    With `reads_sums`, it has what the master had merged by then, which is seconds later but cheap for any fleet.
+    """
+
+    def __init__(self, run: RunDirectory, start_ns: int, *, reads_sums: bool = False) -> None:
+        self._run, self._clock, self._reads_sums = run, clock_of_run(run), reads_sums
+        self._merged_offset = 0
+        self.store = LatencyStore(self._clock, start_ns)
         self._folder = run.latency_dir
         self._offsets: dict[Path, int] = {}
         self._damaged: set[Path] = set()
 
     def read_new(self) -> None:
+        if self._reads_sums and self._clock:
+            for batch in read_batches(self._run, self._clock, self._merged_offset):
+                self._merged_offset = batch.end
+                for delta in batch.deltas():
+                    self.store.add(delta)
+            return
         for path in sorted(set(self._folder.glob("*.msgpack")) - self._damaged):
             try:
                 self._read(path)

@@ -5,11 +5,12 @@ exact if it has only one of the two, and otherwise can only raise a percentile. 
 """
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
 from swarmproof.records.measurements.bursts import Ending, from_bytes
-from swarmproof.records.measurements.histogram import Packed, without_lowest
+from swarmproof.records.measurements.histogram import NO_TIMES, Packed, count_of, lower_part, without_lowest
 from swarmproof.records.measurements.latency_pages import Row
 from swarmproof.records.measurements.latency_recorder import OK
 
@@ -43,3 +44,21 @@ class QuickFailures:
             elif burst.ending == Ending.FAILED and (burst.first_ended_s - burst.first_sent_s) * US_PER_S > limit_us:
                 keep += int(burst.requests)
         return without_lowest(row[1], keep, limit_us)
+
+
+def split_times(
+    outcomes: Sequence[int], response: Packed, bursts: Sequence[Sequence[int]]
+) -> tuple[Packed, Packed] | None:
+    """Divide a row's response times into those that `removed_from` keeps and drops. `bursts` are packed.
+
+    Returns None if that depends on the rest of the run, as for a slow failure.
+    """
+    ok, failed, unknown, _ = outcomes
+    for ending, _, _, _, *sent_us in bursts:
+        if ending == Ending.NO_RESPONSE or (sent_us and ending == Ending.FAILED):
+            return None
+    if not (failed or unknown):
+        return (response, NO_TIMES) if count_of(response) <= ok else None
+    indices, counts, min_us, max_us, sum_us = without_lowest(response, ok, _QUICK_US)
+    kept = indices, counts, max(min_us, response[2]), max_us, sum_us
+    return (kept, lower_part(response, kept)) if count_of(kept) <= ok else None

@@ -17,6 +17,10 @@ class ProgressLine(JsonRecord):
     elapsed_s: float | None = None
     users: int | None = None
     workers: int = 0
+    #: How many workers have records that wait to be sent, the one with the most, and its bytes.
+    workers_behind: int = 0
+    furthest_behind: str = ""
+    backlog_bytes: int = 0
     cancelled: int = 0
     #: The arrivals of an open load.
     issued: int | None = None

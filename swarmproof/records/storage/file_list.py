@@ -10,7 +10,6 @@ checksum. The entry `run` says that it must have one, and tells it from the run.
 Without this list, a file that was cut between two records would look whole.
 """
 
-import zlib
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -29,7 +28,14 @@ from swarmproof.records.run_directory import (
     unedited_run_json,
 )
 from swarmproof.records.storage.appending import MARKERS, write_markers
-from swarmproof.records.storage.formats import FILE_LIST_FORMAT, OBSERVATIONS_FORMAT, RESOURCES_FORMAT, TRAFFIC_FORMAT
+from swarmproof.records.storage.files import checksum_of
+from swarmproof.records.storage.formats import (
+    FILE_LIST_FORMAT,
+    MERGED_LATENCY_FORMAT,
+    OBSERVATIONS_FORMAT,
+    RESOURCES_FORMAT,
+    TRAFFIC_FORMAT,
+)
 from swarmproof.records.storage.salvage import SalvagedRun, files_in, note_damage, salvaging
 
 RECORDS_JSON: Final = FILE_LIST_FORMAT.files
@@ -37,13 +43,11 @@ RECORDS_JSON: Final = FILE_LIST_FORMAT.files
 _RECORD_FILES: Final = (
     *("operations/*.msgpack", "events/*.msgpack", "latency/*.msgpack", "violations/*.jsonl", "writers/*.jsonl"),
     *(FAULTS_JSONL, LEADERSHIP_JSONL, PROGRESS_JSONL, OUTAGES_CSV, CLOCKS_JSON, BREAKER_FILES, MARKERS),
-    *(OBSERVATIONS_FORMAT.files, RESOURCES_FORMAT.files, TRAFFIC_FORMAT.files),
+    *(OBSERVATIONS_FORMAT.files, RESOURCES_FORMAT.files, TRAFFIC_FORMAT.files, MERGED_LATENCY_FORMAT.files),
 )
 #: These may appear or grow after the list is made. A script's last listeners run later, and a supervisor with a web UI
 #: goes on watching its targets and accepting faults between two tests.
 _CONTINUED: Final = ("latency/listeners-*", "operations/supervisor.msgpack", FAULTS_JSONL, OBSERVATIONS_FORMAT.files)
-
-_CHUNK_BYTES: Final = 1 << 20
 
 
 class _Entry(NamedTuple):
@@ -110,11 +114,7 @@ def _is_continued(name: str) -> bool:
 
 def _entry_of(path: Path, size_bytes: int) -> _Entry:
     """Return the entry for the first `size_bytes` of a file."""
-    crc32 = done_bytes = 0
-    with path.open("rb") as file:
-        while chunk := file.read(min(_CHUNK_BYTES, size_bytes - done_bytes)):
-            crc32, done_bytes = zlib.crc32(chunk, crc32), done_bytes + len(chunk)
-    return _Entry(done_bytes, crc32)
+    return _Entry(*checksum_of(path, size_bytes))
 
 
 def _read_list(run: RunDirectory) -> tuple[dict[str, _Entry] | None, object]:

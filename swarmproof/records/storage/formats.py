@@ -62,6 +62,7 @@ OBSERVATIONS_FORMAT: Final = Format(1, "observations.jsonl")
 EXAMPLES_FORMAT: Final = Format(1, "examples.jsonl")
 EXAMPLE_LOGS_FORMAT: Final = Format(1, "example-logs.jsonl")
 FILE_LIST_FORMAT: Final = Format(1, "records.json")
+MERGED_LATENCY_FORMAT: Final = Format(1, "merged-latency.msgpack")
 #: In a ledger's `declare` event, so that an export keeps it. Version 2 added values, and 3 typed attempts.
 LEDGER_FORMAT: Final = Format(3)
 #: In the first line of an export.

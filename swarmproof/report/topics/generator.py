@@ -5,6 +5,7 @@ from typing import Any
 from swarmproof.judge.checks.generator import was_held_up
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
+from swarmproof.records.run.progress import ProgressLine
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, in_words, some
 
@@ -144,3 +145,12 @@ def lost_text(load: dict[str, Any]) -> str:
         parts.append(f"about {arrivals} arrivals were not issued or not reported")
     who = f"{len(lost)} workers were" if len(lost) > 1 else "one worker was"
     return f"{who} lost: {'; '.join(parts) or 'no recorded data is missing'}"
+
+
+def backlog_text(progress: dict[str, Any]) -> str:
+    """Describe the workers whose records are behind in a line of progress; "" if there are none."""
+    line = ProgressLine.from_json(progress)
+    if not line.workers_behind:
+        return ""
+    size = f"{max(line.backlog_bytes / 1e6, 0.1):.1f} MB"
+    return f"{some(line.workers_behind, 'worker')} BEHIND with records ({size} at {line.furthest_behind})"

@@ -52,7 +52,7 @@ class PhaseWatch:
         #: Whoever presses Stop in the web UI needs to know what is still awaited, too.
         self._runs_until_stop = resolved.is_interactive and bool(supervisor.targets) and not resolved.ends_by_evidence
         if (resolved.ends_by_evidence or self._runs_until_stop) and not (self.length_s or load.has_shape):
-            self._tail = LatencyTail(run, start_ns)
+            self._tail = LatencyTail(run, start_ns, reads_sums=bool(is_remote))
             supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
         supervisor.load_can_wait = self._tail is not None and not self._runs_until_stop
         self._logins = LoginWait(planned.login_wait or 0.0, supervisor.say)

@@ -16,8 +16,9 @@ import pytest
 
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.measurements.hlog import read_hlog
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
 from swarmproof.records.measurements.violations import read_violations
+from swarmproof.records.merging.merged_file import MergedLatency
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
 from swarmproof.report.numbers import count
@@ -143,6 +144,8 @@ def test_master_and_workers_leave_one_complete_run_directory(tmp_path: Path, sha
     assert len(list(run.operations_dir.iterdir())) == 2
     assert read_hlog(run.file(LATENCY_HLOG))["clock_tick"].total == summary.count
     assert list(worker_folder.iterdir()) == []  # nothing is left in a worker's temporary folder
+    merged = MergedLatency(run, clock_of_run(run) or [], list(run.latency_dir.iterdir()))
+    assert sum(covered.requests for covered in merged.coverage.values()) >= summary.count
 
 
 @pytest.mark.extended

@@ -7,7 +7,7 @@ size of its earlier reports.
 
 from typing import Any
 
-from swarmproof.records.measurements.latency import Delta, LatencyStore, requests_in
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 
 
@@ -18,12 +18,13 @@ class Unreported:
         self.start()
 
     def start(self) -> None:
-        self._reports: dict[str, list[int]] = {}
+        self._reports: dict[str, tuple[int, int]] = {}  # how many, and their requests
         self._is_comparable = True
 
-    def heard(self, worker: str, deltas: list[Delta]) -> None:
+    def heard(self, worker: str, requests: int) -> None:
         """Note how many requests a report from `worker` contained."""
-        self._reports.setdefault(worker, []).append(sum(map(requests_in, deltas)))
+        reports, total = self._reports.get(worker, (0, 0))
+        self._reports[worker] = reports + 1, total + requests
 
     def reset(self) -> None:
         """Note that Locust's statistics were reset, after which reports and files cannot be compared."""
@@ -40,7 +41,7 @@ class Unreported:
         if not lost:
             return {}
         missing = sum(recorded.outcomes()) - sum(reported.outcomes())
-        rates = [sum(counts) / len(counts) for worker in unsalvaged if (counts := self._reports.get(worker))]
+        rates = [total / reports for reports, total in filter(None, map(self._reports.get, unsalvaged))]
         return LoadInfo(
             unreported_requests=max(0, missing) if self._is_comparable else None,
             unsalvaged_requests_about=round(sum(rates)),

@@ -1,9 +1,10 @@
-"""How a worker's records reach the master: latency deltas always, whole files when no disk is shared.
+"""How a worker's records reach the master: digests of its latencies always, whole files when no disk is shared.
 
 A worker on the master's machine writes its files straight into the run directory. A remote worker writes into a
 temporary directory, and sends the new bytes of its files with each of Locust's reports.
 """
 
+import os
 import re
 import shutil
 import tempfile
@@ -14,8 +15,10 @@ from typing import Any
 from swarmproof.load.fleet.startup.run_directory import token_in
 from swarmproof.records.measurements.breakers import BREAKER_FILES
 from swarmproof.records.measurements.latency import Delta
+from swarmproof.records.merging.digest import DigestBuilder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import NOT_RECEIVED, PROCESS_FOLDERS, error_name, note_stopped, stopped_here
+from swarmproof.records.storage.files import open_for_appending
 
 #: The key of our part in Locust's worker reports.
 REPORT_KEY = "swarmproof"
@@ -37,22 +40,31 @@ MAX_UNSHIPPED_DELTAS = 600
 
 #: The only files at the top level of the run directory that a worker may write.
 _FILES = (BREAKER_FILES,)
+#: Small files go first, so that a backlog of histories does not delay them.
+_URGENT = ("latency", "violations")
+_SHIPPED = (*_FILES, *(f"{folder}/*" for folder in dict.fromkeys((*_URGENT, *PROCESS_FOLDERS))))
 _NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
 
 
 class Shipper:
-    """The worker's side: collects the latency deltas and new file content for the next report."""
+    """The worker's side: collects the latencies and new file content for the next report."""
 
     def __init__(self, process: str, token: str = "") -> None:
         """`token` identifies the test's run directory; see `startup.run_directory.mark`."""
         self._process, self._token = process, token
-        self._deltas: list[Delta] = []
+        self._digests: list[DigestBuilder] = []
+        self._examples: list[Delta] = []
+        self._unshipped_deltas = 0
         self._local: Path | None = None
         self._offsets: dict[str, int] = {}
         #: Where the worker writes: the run directory, or its temporary one.
         self.directory: Path | None = None
-        #: Whether the last report had no room for everything.
-        self.is_behind = False
+        self._backlog_bytes = 0
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the last report had no room for everything."""
+        return self._backlog_bytes > 0
 
     def local_directory(self) -> Path:
         """Create a temporary directory whose files are sent to the master from now on. `close` removes it."""
@@ -60,30 +72,38 @@ class Shipper:
         return self._local
 
     def add(self, delta: Delta) -> None:
-        """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the oldest are dropped."""
-        if delta["operations"] or delta.keys() & {"evidence", "metrics", "listeners", "examples"}:
-            self._deltas.append(delta)
-            del self._deltas[:-MAX_UNSHIPPED_DELTAS]
+        """Queue a delta for the next report. Above `MAX_UNSHIPPED_DELTAS`, the earlier ones are only in the file."""
+        if self._unshipped_deltas >= MAX_UNSHIPPED_DELTAS:
+            self._digests, self._examples, self._unshipped_deltas = [], [], 0
+        self._unshipped_deltas += 1
+        if examples := delta.pop("examples", None):  # they may be private, so they must not reach the merged file
+            self._examples.append({"clock": delta["clock"], "operations": {}, "examples": examples})
+        if extent := delta.pop("extent", None):
+            if self._digests and self._digests[-1].can_add(delta, extent):
+                self._digests[-1].add(delta, extent)
+            else:
+                self._digests.append(DigestBuilder(delta, extent))
 
     def take(self) -> dict[str, Any]:
         """Return and forget the content of the next report.
 
-        It has `deltas`, `files` as [name, offset, bytes], the `sizes` sent so far, which reveal a lost report, and the
-        files that were `stopped` by an error.
+        It has `digests`, deltas with `examples`, `files` as [name, offset, bytes], the `sizes` sent so far, which
+        reveal a lost report, the `backlog_bytes` that found no room, and the files that were `stopped` by an error.
         """
-        deltas, self._deltas = self._deltas, []
+        of_deltas = {"digests": [digest.pack() for digest in self._digests], "examples": self._examples}
+        self._digests, self._examples, self._unshipped_deltas = [], [], 0
         files, stopped = self._new_bytes(), stopped_here(self.directory) if self.directory else {}
         sizes = dict(self._offsets) if self._local else {}
-        of_files = {"token": self._token, "files": files, "sizes": sizes, "stopped": stopped}
-        return {"process": self._process, "deltas": deltas, **of_files}
+        of_files = {"files": files, "sizes": sizes, "backlog_bytes": self._backlog_bytes, "stopped": stopped}
+        return {"process": self._process, "token": self._token, **of_deltas, **of_files}
 
     def _new_bytes(self) -> list[list[Any]]:
         if self._local is None:
             return []
         parts: list[list[Any]] = []
-        self.is_behind = False
+        self._backlog_bytes = 0
         room = SHIP_BYTES_PER_REPORT
-        for pattern in (*_FILES, *(f"{folder}/*" for folder in PROCESS_FOLDERS)):
+        for pattern in _SHIPPED:
             for path in sorted(self._local.glob(pattern)):
                 name = path.relative_to(self._local).as_posix()
                 offset = self._offsets.get(name, 0)
@@ -94,9 +114,8 @@ class Shipper:
                     parts.append([name, offset, data])
                     self._offsets[name] = offset + len(data)
                     room -= len(data)
-                if room <= 0:
-                    self.is_behind = True
-                    return parts
+                if not room:
+                    self._backlog_bytes += max(0, path.stat().st_size - offset - len(data))
         return parts
 
     @property
@@ -124,57 +143,68 @@ class Receiver:
         #: The incomplete files of the last report's worker, with the offset from which to send them again.
         self.lacking: dict[str, int] = {}
         #: The same files of all workers, each with the name of the error.
-        self._incomplete: dict[Path, str] = {}
+        self._incomplete: dict[str, str] = {}
+        #: By name, the path and size of each copy. No file stays open: the workers' sockets need the descriptors.
+        self._paths: dict[str, Path] = {}
+        self._sizes: dict[str, int] = {}
+        #: How many bytes of its files the last report's worker has written, and the master has not.
+        self.backlog_bytes = 0
 
     def is_current(self, report: dict[str, Any]) -> bool:
         """A worker that has not begun this test yet still reports on the previous one."""
         return bool(report.get("token", self._token) == self._token)
 
-    def accept(self, report: dict[str, Any]) -> list[Delta]:
-        """Write a report's files and return its deltas. Raises ValueError for a name that is not a record file."""
+    def accept(self, report: dict[str, Any]) -> None:
+        """Write a report's files. Raises ValueError for a name that is not a record file."""
         self.lacking = {}
         if not self.is_current(report):
-            return []
+            return
+        self.backlog_bytes = int(report.get("backlog_bytes", 0))
         sent = {str(name): int(size) for name, size in report.get("sizes", {}).items()}
         for name, offset, data in report.get("files", ()):
-            self._write(self._path_of(str(name)), int(offset), bytes(data))
+            self._write(str(name), int(offset), bytes(data))
             sent.setdefault(str(name), int(offset) + len(data))
         for name, sent_bytes in sent.items():
-            path = self._path_of(name)
-            if (size := _size_of(path)) < sent_bytes:
+            if (size := self._sizes.get(name, 0)) < sent_bytes:
+                self._path_of(name)
                 self.lacking[name] = size
-                self._incomplete.setdefault(path, NOT_RECEIVED)
+                self.backlog_bytes += sent_bytes - size
+                self._incomplete.setdefault(name, NOT_RECEIVED)
             else:
-                self._incomplete.pop(path, None)
+                self._incomplete.pop(name, None)
         for name, error in report.get("stopped", {}).items():
             note_stopped(self._path_of(str(name)), error if str(error).isalnum() else "EIO")
-        deltas: list[Delta] = report.get("deltas", [])
-        return deltas
 
     def note_incomplete_files(self) -> None:
         """Mark the files that are still incomplete. Call it when no further report is expected."""
-        for path, error in self._incomplete.items():
-            note_stopped(path, error)
+        for name, error in self._incomplete.items():
+            note_stopped(self._paths[name], error)
+        for name, size in self._sizes.items():
+            if not (path := self._paths[name]).is_file() or path.stat().st_size < size:  # somebody has removed it
+                note_stopped(path, NOT_RECEIVED)
 
     def _path_of(self, name: str) -> Path:
-        folder, _, file_name = name.rpartition("/")
-        allowed = folder in PROCESS_FOLDERS if folder else any(fnmatchcase(file_name, pattern) for pattern in _FILES)
-        if not allowed or not _NAME.match(file_name):
-            raise ValueError(f"a worker may not write {name!r}")
-        return self._run.path / folder / file_name
+        if name not in self._paths:
+            folder, _, file_name = name.rpartition("/")
+            allowed = folder in PROCESS_FOLDERS if folder else any(fnmatchcase(file_name, known) for known in _FILES)
+            if not allowed or not _NAME.match(file_name):
+                raise ValueError(f"a worker may not write {name!r}")
+            self._paths[name] = self._run.path / folder / file_name
+        return self._paths[name]
 
-    def _write(self, path: Path, offset: int, data: bytes) -> None:
+    def _write(self, name: str, offset: int, data: bytes) -> None:
         """Keep the file a prefix of the worker's. After a lost report or an error, the worker sends the rest again."""
-        if offset > _size_of(path):
-            return
+        path = self._path_of(name)
         try:
-            path.parent.mkdir(exist_ok=True)
-            with path.open("r+b" if path.exists() else "w+b") as file:
-                file.seek(offset)
-                file.write(data)
+            if name not in self._sizes or name in self._incomplete:
+                path.parent.mkdir(exist_ok=True)
+            descriptor = open_for_appending(path)
+            try:
+                size = os.lseek(descriptor, 0, os.SEEK_END)
+                while offset <= size < offset + len(data):
+                    size += os.write(descriptor, data[size - offset :])
+            finally:
+                os.close(descriptor)
+            self._sizes[name] = size
         except OSError as error:
-            self._incomplete[path] = error_name(error)
-
-
-def _size_of(path: Path) -> int:
-    return path.stat().st_size if path.exists() else 0
+            self._incomplete[name] = error_name(error)

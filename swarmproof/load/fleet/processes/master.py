@@ -16,6 +16,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.distributed import loopback_targets
+from swarmproof.load.fleet.distributed.descriptors import make_room_for
 from swarmproof.load.fleet.distributed.master_watch import this_process
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
@@ -71,6 +72,7 @@ class Commander(RunExtension):
             environment.runner.register_message(HELLO, self._on_hello)
             environment.runner.register_message(USERS_START, self._on_worker_users_start)
             WORKER_FILES.listen(environment.runner)
+            make_room_for(getattr(environment.parsed_options, "expect_workers", 0))
         self._metrics: MetricsServer | None = serve_metrics(self)
 
     def listen(self) -> None:

@@ -63,10 +63,10 @@ class RunRecords:
     def clear(self) -> None:
         """Discard the figures of the previous test, so that the web UI no longer shows them."""
         self.close_progress()
+        self.workers.forget()  # first: it passes on what is not merged yet
         self.run = None
         self.store, self.health, self.offered = LatencyStore(), Health(), Offered()
         self.start_ns = self.end_ns = 0
-        self.workers.forget()
 
     def prepare(self) -> None:
         """Prepare for a new test, whether or not it will be recorded."""
@@ -92,7 +92,7 @@ class RunRecords:
             self.loading.start(run.path, f"standalone-{os.getpid()}")
         else:
             self._little.start()
-            self.workers.receive_into(run)
+            self.workers.receive_into(run, clock)
 
     def note_start(self, start_ns: int) -> None:
         """Record when the first users started."""
@@ -112,7 +112,7 @@ class RunRecords:
         self.store.add(delta)
 
     def _add_worker_report(self, worker: str, report: dict[str, Any]) -> None:
-        self.health.add(worker, report["health"])
+        self.health.add_report(worker, report["health"])
         self.offered.add(report["offered"])
         self._little.add(worker, report["little"])
         self.workers_exit_code = self.workers_exit_code or int(report.get("exit_code", 0))
@@ -120,6 +120,7 @@ class RunRecords:
     def collect(self) -> Iterator[None]:
         """Update the state of the workers and add this process's records. Call it once a second."""
         self.workers.look()
+        self.workers.merge()
         self.ending.note_target()
         if self.loading:
             yield from self.loading.tick()
@@ -139,7 +140,7 @@ class RunRecords:
                 lost_workers=len(self.workers.lost),
             )
             yield
-            self._progress.write(line)
+            self._progress.write(line | self.workers.backlogs().to_json())
 
     def close_progress(self) -> None:
         if self._progress:
@@ -164,7 +165,7 @@ class RunRecords:
 
     def finish(self, *, is_last: bool) -> None:
         """Complete run.json and write the tables; may be called again when more has arrived."""
-        self.workers.note_incomplete_files()
+        self.workers.finish_files()
         if self.run is None:
             return
         try:

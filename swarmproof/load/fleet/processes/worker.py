@@ -19,6 +19,7 @@ from swarmproof.load.fleet.distributed.receipts import Receipts
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
 from swarmproof.load.fleet.load_control.planned_times import WARM
 from swarmproof.load.fleet.processes.base import RunExtension
+from swarmproof.load.fleet.recording.generator_health import ProcessHealth
 from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import is_same_directory
@@ -45,6 +46,7 @@ class Worker(RunExtension):
         self._requests_before = 0  # of `test_start` listeners: Locust has counted them before the recording began
         self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
         self._shipper: Shipper | None = None
+        self._health = ProcessHealth()
         self._master_watch = MasterWatch("")
         self._receipts = Receipts(environment.runner)
         clock_offsets.attach(environment.runner, lambda: self._process)
@@ -78,6 +80,7 @@ class Worker(RunExtension):
         if not is_same_directory(directory, settings.token):
             directory = self._shipper.local_directory()
         self._shipper.directory = directory
+        self._health = ProcessHealth()
         self._master_watch = MasterWatch(settings.master_process)
         self.loading.start(directory, process)
         self._process, self._requests_before = process, self.environment.stats.total.num_requests
@@ -120,7 +123,7 @@ class Worker(RunExtension):
             counted, self._requests_before = max(0, data["stats_total"]["num_requests"] - self._requests_before), 0
             data[REPORT_KEY] = self._shipper.take() | {
                 "counted": 0 if self._has_ended else counted,
-                "health": self.loading.probe.take(),
+                "health": self._health.add(self.loading.probe.take()),
                 "offered": recorder.offered.take(),
                 "little": self.loading.little.take(),
                 "wants_receipt": wants_receipt,

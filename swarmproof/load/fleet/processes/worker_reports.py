@@ -7,14 +7,18 @@ from typing import Any
 from locust.runners import STATE_MISSING
 
 from swarmproof.load.fleet.distributed import clock_offsets
+from swarmproof.load.fleet.distributed.backlogs import Backlogs
 from swarmproof.load.fleet.distributed.last_reports import Outstanding, wait_for_last_reports
 from swarmproof.load.fleet.distributed.lost_requests import Unreported
 from swarmproof.load.fleet.distributed.lost_workers import LostWorkers
 from swarmproof.load.fleet.distributed.receipts import RECEIPT
 from swarmproof.load.fleet.distributed.record_transfer import REPORT_KEY, RESEND, Receiver
 from swarmproof.load.fleet.distributed.worker_counts import WorkerCounts
+from swarmproof.records.clock import Reading
 from swarmproof.records.measurements.latency import Delta, LatencyStore
+from swarmproof.records.merging.merger import Merger
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.run_directory import RunDirectory
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -29,6 +33,8 @@ class WorkerReports:
         self._runner, self._add, self._on_report = runner, add, on_report
         self._losses = LostWorkers(runner)
         self._receiver: Receiver | None = None
+        self._merger: Merger | None = None
+        self._backlogs = Backlogs()
         self._outstanding = Outstanding()
         self._recording: set[str] = set()  # workers that have begun this test, and not sent their last report
         self._clocks = clock_offsets.attach(runner, str)
@@ -42,13 +48,16 @@ class WorkerReports:
     def forget(self) -> None:
         """Put the previous test away. Reports are ignored until `receive_into`."""
         self._receiver, self._outstanding = None, Outstanding()
+        if self._merger:
+            self._merger.close()
+        self._merger, self._backlogs = None, Backlogs()
         self._recording = set()
         self._counts = WorkerCounts()
         self._losses.start()
         self.unreported.start()
 
-    def receive_into(self, run: RunDirectory) -> None:
-        self._receiver = Receiver(run)
+    def receive_into(self, run: RunDirectory, clock: Reading) -> None:
+        self._receiver, self._merger = Receiver(run), Merger(run, clock, self._add)
         if self._clocks:
             self._clocks.start(run)
 
@@ -58,6 +67,14 @@ class WorkerReports:
         for client in self._runner.clients.all if self._receiver else ():
             if client.state != STATE_MISSING:
                 self._counts.note_users(client.id, client.user_count)
+
+    def merge(self) -> None:
+        """Pass on the latencies that have arrived since the last call."""
+        if self._merger:
+            self._merger.merge()
+
+    def backlogs(self) -> ProgressLine:
+        return self._backlogs.progress(self.lost)
 
     def note_hello(self, worker: str, process: str, *, has_files_here: bool) -> None:
         self._counts.note_recording(worker, process)
@@ -75,10 +92,9 @@ class WorkerReports:
             return
         try:
             self._counts.note_recording(client_id, str(report["process"]), int(report.get("counted", 0)))
-            deltas = receiver.accept(report)
-            for delta in deltas:
-                self._add(delta)
-            self.unreported.heard(client_id, deltas)
+            receiver.accept(report)
+            self._backlogs.note(client_id, receiver.backlog_bytes)
+            self._add_latencies(client_id, report)
             if receiver.lacking:
                 self._runner.send_message(RESEND, receiver.lacking, client_id=client_id)
             if is_last := report.get("is_last", True):
@@ -91,6 +107,14 @@ class WorkerReports:
             self._on_report(client_id, report)
         except (ValueError, KeyError, TypeError, OSError) as error:
             logger.error("invalid report from worker %s: %s", client_id, error)
+
+    def _add_latencies(self, worker: str, report: dict[str, Any]) -> None:
+        assert self._merger is not None
+        for delta in report["examples"]:
+            self._add(delta)
+        for digest in report["digests"]:
+            self._merger.add(str(report["process"]), digest)
+        self.unreported.heard(worker, sum(digest["requests"] for digest in report["digests"]))
 
     def stop_clocks(self) -> None:
         if self._clocks:
@@ -109,16 +133,22 @@ class WorkerReports:
         self.look()  # one may have gone missing since the last second
         self._losses.lost |= wait_for_last_reports(self._runner, self._outstanding.progress, self._expects_more)
         self._losses.lost |= self._recording
+        self.merge()
 
     def _expects_more(self) -> bool:
         return any(map(self._outstanding.is_reporting, self._recording - self.lost))
 
-    def note_incomplete_files(self) -> None:
+    def finish_files(self) -> None:
+        """Complete the files that the master writes for its workers, and mark those that lack records."""
+        if self._merger:
+            self._merger.close()
+        self.stop_clocks()
         if self._receiver:
             self._receiver.note_incomplete_files()
 
     def load_info(self, reported: LatencyStore, recorded: Callable[[], LatencyStore]) -> LoadInfo:
         """Return their entries of run.json."""
+        self.merge()
         info = LoadInfo.from_json(self._losses.facts() | (self._clocks.facts() if self._clocks else {}))
         if lost := list(info.lost_workers):
             info |= LoadInfo.from_json(self.unreported.facts(reported, recorded(), lost, list(info.unsalvaged_workers)))

@@ -5,8 +5,9 @@ An overloaded generator adds its own delay to every latency. Lag is how late a p
 
 import os
 import time
+from collections import defaultdict
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 import gevent
 from gevent.pool import Group
@@ -133,71 +134,115 @@ class HealthProbe:
         }
 
 
+class _Figures(NamedTuple):
+    """The health of one process over its measured period so far."""
+
+    lag_p99_s: float
+    lag_max_s: float
+    #: The longest lag before that period.
+    earlier_lag_s: float
+    unread_replies: float
+    unread_p99_s: float
+    unread_max_s: float
+    cpu_share: float
+    throttled_share: float
+
+
+class ProcessHealth:
+    """Adds up the measurements of one process. Each worker does so itself, which spares the master its histograms."""
+
+    def __init__(self) -> None:
+        self._earlier_lag_us = 0
+        self._reset()
+
+    def _reset(self) -> None:
+        self._lag, self._unread = Histogram(), Histogram()
+        self._cpu_s = self._wall_s = self._throttled_s = 0.0
+
+    def add(self, taken: dict[str, Any]) -> dict[str, Any]:
+        """Add a result of `HealthProbe.take`, and return plain data for `Health.add_report`."""
+        if not taken:
+            return {}
+        if taken.get("begins_period"):
+            self._earlier_lag_us = max(self._earlier_lag_us, self._lag.max_us, int(taken["earlier_lag_us"]))
+            self._reset()
+        self._lag = merge([self._lag, Histogram.unpack(taken["lag"])])
+        self._unread = merge([self._unread, Histogram.unpack(taken["unread"])])
+        period_s = float(taken.get("period_s", 1.0))  # the last reports follow each other at once
+        self._wall_s += period_s
+        self._cpu_s += float(taken["cpu_share"]) * period_s
+        self._throttled_s += float(taken.get("throttled_s", 0.0))
+        figures = _Figures(
+            lag_p99_s=self._lag.percentile_us(99) / 1e6,
+            lag_max_s=self._lag.max_us / 1e6,
+            earlier_lag_s=self._earlier_lag_us / 1e6,
+            unread_replies=self._unread.total,
+            unread_p99_s=self._unread.percentile_us(99) / 1e6,
+            unread_max_s=self._unread.max_us / 1e6,
+            cpu_share=self._cpu_s / self._wall_s,
+            throttled_share=self._throttled_s / self._wall_s,
+        )
+        return {"figures": tuple(figures), "lagged": taken.get("lagged"), "clock": taken.get("clock")}
+
+
 class Health:
     """The combined measurements of all processes that generate a run's load."""
 
     def __init__(self) -> None:
         self.lagged: set[int] = set()  # seconds of our monotonic clock in which some process lagged
         self._clock = read_clock()
-        self._lag: dict[str, Histogram] = {}
-        self._unread: dict[str, Histogram] = {}
-        self._cpu: dict[str, tuple[float, float]] = {}  # CPU seconds and elapsed seconds
-        self._throttled_s: dict[str, float] = {}
-        self._earlier_lag_us = 0
+        self._local: dict[str, ProcessHealth] = defaultdict(ProcessHealth)
+        self._figures: dict[str, _Figures] = {}
 
     def add(self, process: str, taken: dict[str, Any]) -> None:
         """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
-        if not taken:
+        self.add_report(process, self._local[process].add(taken))
+
+    def add_report(self, process: str, report: dict[str, Any]) -> None:
+        """Add a result of `ProcessHealth.add`. Raises ValueError, TypeError or KeyError if it is malformed."""
+        if not report:
             return
-        if taken.get("begins_period"):
-            withdrawn_us = self._lag.get(process, Histogram()).max_us
-            self._earlier_lag_us = max(self._earlier_lag_us, withdrawn_us, int(taken["earlier_lag_us"]))
-            for figures in (self._lag, self._unread, self._cpu, self._throttled_s):
-                figures.pop(process, None)
-        lag, unread = Histogram.unpack(taken["lag"]), Histogram.unpack(taken["unread"])
-        self._lag[process] = merge([self._lag.get(process, Histogram()), lag])
-        self._unread[process] = merge([self._unread.get(process, Histogram()), unread])
-        cpu_s, wall_s = self._cpu.get(process, (0.0, 0.0))
-        period_s = float(taken.get("period_s", 1.0))  # the last reports follow each other at once
-        self._cpu[process] = (cpu_s + float(taken["cpu_share"]) * period_s, wall_s + period_s)
-        self._throttled_s[process] = self._throttled_s.get(process, 0.0) + float(taken.get("throttled_s", 0.0))
-        if taken.get("lagged"):
-            shift_s = round(shift_ns(taken["clock"], self._clock) / NS_PER_S)
-            self.lagged.update(int(second) + shift_s for second in taken["lagged"])
+        self._figures[process] = _Figures._make(map(float, report["figures"]))
+        if report["lagged"]:
+            shift_s = round(shift_ns(report["clock"], self._clock) / NS_PER_S)
+            self.lagged.update(int(second) + shift_s for second in report["lagged"])
+
+    def _worst(self, figure: Callable[[_Figures], float]) -> float:
+        return max(map(figure, self._figures.values()), default=0.0)
 
     def lag_p99_s(self) -> float:
         """Return the p99 event loop lag of the worst process, in seconds."""
-        return _worst_p99_s(self._lag)
+        return self._worst(lambda process: process.lag_p99_s)
 
     def lag_max_s(self) -> float:
-        return _worst_s(self._lag)
+        return self._worst(lambda process: process.lag_max_s)
 
     @property
     def knows_unread(self) -> bool:
         """Whether any process has kernel receive times, which the `unread` figures need."""
-        return any(histogram.total for histogram in self._unread.values())
+        return any(process.unread_replies for process in self._figures.values())
 
     def unread_p99_s(self) -> float:
         """Return the p99 time that replies waited in the kernel, for the worst process, in seconds."""
-        return _worst_p99_s(self._unread)
+        return self._worst(lambda process: process.unread_p99_s)
 
     def unread_max_s(self) -> float:
-        return _worst_s(self._unread)
+        return self._worst(lambda process: process.unread_max_s)
 
     def cpu_share(self) -> float:
         """Return the busiest process's mean CPU use, as a share of one core."""
-        return max((cpu_s / wall_s for cpu_s, wall_s in self._cpu.values()), default=0.0)
+        return self._worst(lambda process: process.cpu_share)
 
     def throttled_share(self) -> float:
         """Return the largest share of its time for which a process was stopped by its pod's CPU limit."""
-        return max((self._throttled_s[process] / wall_s for process, (_, wall_s) in self._cpu.items()), default=0.0)
+        return self._worst(lambda process: process.throttled_share)
 
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json, from which the verdict assesses the generator."""
         return LoadInfo(
             hub_lag_p99_s=round(self.lag_p99_s(), 6),
             hub_lag_max_s=round(self.lag_max_s(), 6),
-            unmeasured_lag_max_s=self._earlier_lag_us / 1e6 or None,
+            unmeasured_lag_max_s=self._worst(lambda process: process.earlier_lag_s) or None,
             unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
             unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
             generator_cpu_share=round(self.cpu_share(), 3),
@@ -224,11 +269,3 @@ class Health:
             f"the load generator is at its limit: a process {' and '.join(limits)}; "
             "the measured latencies include its own delays, so spread the users over more workers or lower the load"
         )
-
-
-def _worst_p99_s(of_processes: dict[str, Histogram]) -> float:
-    return max((histogram.percentile_us(99) for histogram in of_processes.values()), default=0.0) / 1e6
-
-
-def _worst_s(of_processes: dict[str, Histogram]) -> float:
-    return max((histogram.max_us for histogram in of_processes.values()), default=0) / 1e6

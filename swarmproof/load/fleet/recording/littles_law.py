@@ -39,7 +39,7 @@ class LittlesLaw:
         self._users = 0
         self._since_ns = 0
         self._think_ns = 0
-        self._processes = {""}
+        self._workers: set[str] = set()
         self._gathered = (0, 0)
         self._waited = (0, 0)
 
@@ -84,15 +84,15 @@ class LittlesLaw:
 
     def add(self, process: str, taken: list[float]) -> None:
         """Add a worker's result of `take`. Raises ValueError or TypeError if it is malformed."""
-        self._sums += np.reshape([float(number) for number in taken], 5)
-        self._processes = (self._processes | {process}) - {""}
+        self._sums += np.fromiter(taken, float, 5)
+        self._workers.add(process)
 
     def facts(self) -> dict[str, Any]:
         """Return the `little` entry of run.json, or {} if no request ended while the users were constant."""
         lanes_us, response_us, think_us, watched_us, count = self._sums.tolist()
         if not count or not lanes_us:
             return {}
-        seconds = watched_us / 1e6 / len(self._processes)
+        seconds = watched_us / 1e6 / max(1, len(self._workers))
         lanes = lanes_us / 1e6 / seconds
         rate = count / seconds
         response_ms, think_ms = (total / count / 1e3 for total in (response_us, think_us))

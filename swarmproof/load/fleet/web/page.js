@@ -45,6 +45,8 @@ function tiles() {
   shown.forEach(([, value], place) => setText(box.children[place].lastChild, value));
   const leaders = data.clusters.map(({ leader }) => leader ? `${leader.name}, term ${leader.term}` : "none").join("; ");
   setText($("setting"), [data.offered && `Offered: ${data.offered}`, leaders && `Leader: ${leaders}`].filter(Boolean).join(" · "));
+  $("backlog").hidden = !data.backlog;
+  setText($("backlog"), data.backlog);
 }
 
 const ANSWER_CLASS = { yes: "good", "yes, but": "doubtful", no: "bad", unknown: "doubtful" };

@@ -15,6 +15,7 @@ from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.topics.failures import failure_rows
+from swarmproof.report.topics.generator import backlog_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.services import service_series
 
@@ -39,6 +40,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "title": live.info().title,
         "problem": live.problem,
         "users": live.users,
+        "backlog": backlog_text(lines[-1]) if live.is_loading and (lines := live.progress()) else "",
         "total": _total(live),
         "rate": round(live.rate(now_ns), 1),
         "offered": f"{load.rate} {load.rate_counts}/s" if (load := live.info().load).rate else "",

@@ -5,8 +5,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.load.fleet.distributed import record_transfer
+from swarmproof.load.fleet.distributed.backlogs import Backlogs
 from swarmproof.load.fleet.distributed.record_transfer import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
 from swarmproof.load.fleet.recording.load_info import without_secrets
+from swarmproof.records.measurements.latency_recorder import Extent, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
 
 
@@ -49,9 +51,27 @@ def test_a_worker_cannot_write_elsewhere(tmp_path: Path, name: str) -> None:
 def test_deltas_for_an_unreachable_master_are_bounded() -> None:
     shipper = Shipper("w")
     for number in range(MAX_UNSHIPPED_DELTAS + 5):
-        shipper.add({"operations": {"a": number}})
-    assert len(shipper.take()["deltas"]) == MAX_UNSHIPPED_DELTAS
-    assert shipper.take()["deltas"] == []
+        shipper.add(LatencyRecorder().take() | {"extent": Extent(number, number + 1)})
+    assert [digest["extent"] for digest in shipper.take()["digests"]] == [(number - 4, number + 1, 0)]
+    assert shipper.take()["digests"] == []
+
+
+def test_a_backlog_is_shown_until_it_has_arrived(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(record_transfer, "SHIP_BYTES_PER_REPORT", 10)
+    run = RunDirectory.create(tmp_path, "x")
+    receiver, shipper, backlogs = Receiver(run), Shipper("w"), Backlogs()
+    local = RunDirectory(shipper.local_directory())
+    local.prepare()
+    (local.operations_dir / "w.msgpack").write_bytes(bytes(26))
+    (local.latency_dir / "w.msgpack").write_bytes(b"time")
+    for expected in ((1, "w", 20), (1, "w", 10), (0, "", 0)):
+        receiver.accept(shipper.take())
+        backlogs.note("w", receiver.backlog_bytes)
+        line = backlogs.progress(lost=set())
+        assert (line.workers_behind, line.furthest_behind, line.backlog_bytes) == expected
+        assert not backlogs.progress(lost={"w"}).to_json()
+        assert (run.latency_dir / "w.msgpack").read_bytes() == b"time"
+    shipper.close()
 
 
 def test_passwords_do_not_reach_the_run_directory() -> None:

@@ -80,6 +80,14 @@ def test_a_second_in_which_nothing_ended_is_shown_as_an_outage(run: RunDirectory
     assert series["t"][0] == 0.5
 
 
+def test_a_worker_is_named_while_its_records_are_behind(run: RunDirectory) -> None:
+    live, progress = Live(extension_of(run, "running", start_ns=time.monotonic_ns())), ProgressWriter(run)
+    for line in ({"workers_behind": 1, "furthest_behind": "box_1", "backlog_bytes": 9}, {"users": 3}):
+        progress.write(line)
+        assert ("box_1" in view(live, time.monotonic_ns())["backlog"]) == ("workers_behind" in line)
+    progress.close()
+
+
 def test_a_late_report_of_a_worker_changes_seconds_that_seemed_complete(run: RunDirectory) -> None:
     start = time.monotonic_ns() // SECOND * SECOND - 10 * SECOND
     store = recorded(start, 10)
