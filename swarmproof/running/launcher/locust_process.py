@@ -185,7 +185,7 @@ class LocustFleet:
             job = LoadJob(source, of_worker, self._context)
             worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
             names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
-            if launch.expect_workers:
+            if launch.expect_workers and key_environment():
                 supplies[SUPPLIES_VARIABLE] = json.dumps(self._supplies(job))
             if load.pods:
                 self._pod_workers = self._in_pods(load.pods, names, job, port)

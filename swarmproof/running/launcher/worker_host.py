@@ -32,6 +32,7 @@ from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.tree import ProcessTree
 
 _RETRY_S: Final = 1.0
+_POLL_S: Final = 0.2
 _PACKAGE: Final = str(Path(__file__).parents[2])
 
 
@@ -88,28 +89,33 @@ class WorkerHost:
         key = fleet_key()
         channel = "encrypted" if key else f"without {KEY_VARIABLE}: not encrypted, and no modules or data are sent"
         self.say(f"joining the run at {self.master} ({channel})")
-        try:
-            with Guard() as guard, private_folder(guard) as folder:
-                if self.locustfiles:
-                    script = _Script([str(file) for file in self.locustfiles])
-                else:
+
+        def report(problem: str) -> None:  # the master may still be waiting for this worker
+            with connection_to(address, key) as connection:
+                connection.report_failure(offer["master"], problem)
+
+        with Guard() as guard, private_folder(guard) as folder:
+            script = _Script([str(file) for file in self.locustfiles])
+            if not self.locustfiles:
+                try:
                     script = self._unpack(offer["files"], archive, str(folder / "files"))
-                # A master that is not authenticated must not choose variables such as LD_PRELOAD.
-                env = {**(offer["env"] if key else {}), MASTER_VARIABLE: offer["master"], "TMPDIR": str(folder)}
-                _wait_for([self._start(guard, address, script, env) for _ in range(self.processes)])
-        except TargetError as error:
-            with connection_to(address, key) as connection:  # the master may still be waiting for this worker
-                connection.report_failure(offer["master"], str(error))
-            raise
+                except (OSError, ValueError, zipfile.BadZipFile, zlib.error) as error:
+                    report(problem := f"cannot unpack the master's files: {error}")
+                    raise TargetError(problem) from error
+            # A master that is not authenticated must not choose variables such as LD_PRELOAD.
+            env = {**(offer["env"] if key else {}), MASTER_VARIABLE: offer["master"], "TMPDIR": str(folder)}
+            workers = [self._start(guard, address, script, env) for _ in range(self.processes)]
+            try:
+                _wait_for(workers, report)
+            except (KeyboardInterrupt, Terminated):
+                _stop(workers)
+                raise
 
     def _unpack(self, files: Files, archive: bytes, root: str) -> _Script:
-        try:
-            unpack(io.BytesIO(archive), root)
-            locustfiles = [locate(file, root, _PACKAGE) for file in files["locustfiles"]]
-            import_path = [within(root, folder) for folder in files["import_path"]]
-            os.makedirs(cwd := within(root, files["cwd"]), exist_ok=True)
-        except (OSError, ValueError, zipfile.BadZipFile, zlib.error) as error:
-            raise TargetError(f"cannot unpack the master's files: {error}") from error
+        unpack(io.BytesIO(archive), root)
+        locustfiles = [locate(file, root, _PACKAGE) for file in files["locustfiles"]]
+        import_path = [within(root, folder) for folder in files["import_path"]]
+        os.makedirs(cwd := within(root, files["cwd"]), exist_ok=True)
         if fleet_key():
             return _Script(locustfiles, import_path, Path(cwd), {COPY_VARIABLE: root})
         return self._in_local_project(locustfiles, root, cwd)
@@ -137,17 +143,24 @@ class WorkerHost:
         return guard.spawn(command, output=sys.stderr.fileno(), env=variables, cwd=script.cwd)
 
 
-def _wait_for(workers: Sequence[ProcessTree]) -> None:
-    """After a signal they send their last records, unless Ctrl-C follows. Raises TargetError if one has failed."""
-    try:
-        codes = [worker.wait() for worker in workers]
-    except (KeyboardInterrupt, Terminated):
-        with handling(terminating_signals(), signal.SIG_IGN):
-            for worker in workers:
-                if worker.poll() is None:
-                    worker.signal_main(signal.SIGTERM)
-            for worker in workers:
-                worker.wait()
-        raise
-    if code := next(filter(None, codes), 0):
-        raise TargetError(f"Locust was killed by signal {-code}" if code < 0 else f"Locust exited with code {code}")
+def _wait_for(workers: Sequence[ProcessTree], report: Callable[[str], None]) -> None:
+    """Report the first failure at once, and raise it as TargetError when all workers have ended."""
+    problem, is_running = "", True
+    while is_running:
+        time.sleep(_POLL_S)
+        codes = [worker.poll() for worker in workers]
+        is_running = None in codes
+        if not problem and (code := next(filter(None, codes), 0)):
+            report(problem := f"Locust was killed by signal {-code}" if code < 0 else f"Locust exited with code {code}")
+    if problem:
+        raise TargetError(problem)
+
+
+def _stop(workers: Sequence[ProcessTree]) -> None:
+    """Let them send their last records. Only Ctrl-C interrupts that, since `timeout` sends its SIGTERM twice."""
+    with handling(terminating_signals(), signal.SIG_IGN):
+        for worker in workers:
+            if worker.poll() is None:
+                worker.signal_main(signal.SIGTERM)
+        for worker in workers:
+            worker.wait()

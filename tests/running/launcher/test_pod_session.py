@@ -145,7 +145,10 @@ def test_the_gateway_carries_a_greeting_a_half_close_a_refusal_and_a_loss(start)
 
 
 @pytest.mark.extended
-def test_a_run_loads_and_reads_through_its_pod(tmp_path):
+@pytest.mark.parametrize("has_key", [False, True])
+def test_a_run_loads_and_reads_through_its_pod(tmp_path, monkeypatch, has_key):
+    if has_key:
+        monkeypatch.setenv("SWARMPROOF_FLEET_KEY", os.urandom(16).hex())
     (tmp_path / "pod").mkdir()
     table = 'host = "http://localhost:{shop.port}"\n[load.kubernetes]\nimage = "a"\ncontext = "b"\nnamespace = "c"'
     plan = write_plan(tmp_path, "safe", table)

@@ -71,6 +71,7 @@ OF_LOAD = {
     "run_time": 9,
     "warm_up": 2,
     "workers": 1,
+    "files": ["a.txt"],
     "kubernetes": {"image": "a"},
     "host": "kv://127.0.0.1:2",
     "env": {"A": "b"},

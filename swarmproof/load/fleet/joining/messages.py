@@ -20,7 +20,7 @@ DECISION: Final = "swarmproof_decision"
 PIECE_BYTES: Final = 256 << 10
 #: Set by `swarmproof worker` for its Locust processes: the id of the master whose offer it has taken.
 MASTER_VARIABLE: Final = "SWARMPROOF_JOINED_MASTER"
-#: Set by the supervisor for a master that expects workers: `Supplies` as JSON.
+#: Set by the supervisor for a master with a key that expects workers: `Supplies` as JSON.
 SUPPLIES_VARIABLE: Final = "SWARMPROOF_WORKER_SUPPLIES"
 
 

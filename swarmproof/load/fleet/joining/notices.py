@@ -1,6 +1,7 @@
 """A master's messages about joining workers, which must reach the console also under a supervisor."""
 
 import logging
+from contextlib import suppress
 from typing import Final
 
 from swarmproof.load.fleet.startup.script_output import announce_fleet
@@ -30,7 +31,8 @@ class _Notices:
         if len(self._shown) == _MAX_NOTICES:
             text += " (further messages about joining workers are not shown)"
         if self.is_supervised:
-            announce_fleet(text)
+            with suppress(OSError):  # a full disk must not end the greenlets that serve the channel
+                announce_fleet(text)
         else:
             logger.log(level, "%s", text)
 

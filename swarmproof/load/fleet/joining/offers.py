@@ -26,7 +26,7 @@ from swarmproof.load.fleet.joining.messages import (
 from swarmproof.load.fleet.joining.notices import NOTICES
 from swarmproof.load.fleet.joining.scripts import locustfiles_of
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
-from swarmproof.load.fleet.startup.used_files import UsedFiles, import_roots, user_modules
+from swarmproof.load.fleet.startup.used_files import UsedFiles, import_roots, is_built_in, user_modules
 from swarmproof.load.own_options import is_planned
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -39,11 +39,16 @@ class Offers:
         self.master_id = uuid4().hex
         self._start_folder, self._has_key = start_folder, usable_key() is not None
         self._locustfiles = [Path(os.path.abspath(file)) for file in locustfiles_of(environment, start_folder)]
-        self._opened = used.opened() if used else []
+        self._opened = used.opened() if used and not all(map(is_built_in, self._locustfiles)) else []
+        if not is_planned(options):  # no plan would keep the master's role and result files from applying to a worker
+            settings = {str(start_folder / name) for name in argument_parser.DEFAULT_CONFIG_FILES}
+            settings.add(os.path.abspath(options.config or ""))
+            self._opened = [file for file in self._opened if file not in settings]
         of_plan = os.environ.pop(SUPPLIES_VARIABLE, None)
         self._supplies: Supplies = json.loads(of_plan) if of_plan else _supplies_without_plan(options)
-        if of_plan or not (is_planned(options) or options.processes):
-            _ = self._bundle  # workers are expected, and must get the files as they were imported here
+        has_only_own_workers = not of_plan and (is_planned(options) or options.processes)
+        if not (self._has_key and has_only_own_workers):
+            _ = self._bundle  # workers must get the files as they were imported here
 
     def offer(self, request: OfferRequest) -> Offer:
         offer = Offer(master=self.master_id, refusal=version_mismatch("swarmproof", request["version"]), env={})

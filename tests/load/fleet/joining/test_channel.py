@@ -38,7 +38,7 @@ SENT = {"locustfile.py": SCRIPT, "helper.py": "", "computed-name": ""}
 @pytest.fixture(scope="module")
 def fleet(tmp_path_factory):
     with Machines(tmp_path_factory.mktemp("fleet")) as fleet:
-        fleet.write("master", SENT | {".env": "A=b", "unused.txt": ""})
+        fleet.write("master", SENT | {".env": "A=b", "unused.txt": "", "locust.conf": "master = true"})
         fleet.master = fleet.plain_master("--expect-workers 99", KEY)
         fleet.master.wait_for_log("listening", WITHIN_S)
         fleet.at = MasterAddress.parse(fleet.address)

@@ -167,3 +167,24 @@ def test_a_master_without_swarmproof_is_named_on_both_sides(machines):
 def test_a_short_key_is_refused_before_anything_starts(machines):
     assert start_run(machines, "'/'", "short").wait(WITHIN_S) == 3
     assert not (machines.folder / "master/runs").exists()
+
+
+@pytest.mark.extended
+def test_a_feed_stays_with_the_master(machines):
+    machines.write("master", {"rows.csv": "page\n/fed\n"})
+    head = "import functools, swarmproof\nrow = functools.cache(swarmproof.Feed('rows.csv', circle=True).next)"
+    machines.start("worker", f"swarmproof worker {machines.address}", KEY)
+    master = start_run(machines, "row()['page']", KEY, head=head)
+    finish(machines, master, "/fed")
+    assert "rows.csv" not in master.wait_for_log("locustfile.py")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("key", [KEY, None], ids=["key", "none"])
+def test_a_built_in_scenario_runs_from_the_installation_of_the_worker(machines, key):
+    worker = machines.start("worker", f"swarmproof worker {machines.address}", key)
+    command = f"swarmproof run envelope -u 2 -t 2s --rate 20 --expect-workers 1 --master-bind-port {machines.port}"
+    code = machines.start("master", command, key).wait(WITHIN_S)
+    verdict = RunDirectory.open(machines.folder / "master/runs/latest").read_json("verdict.json")
+    assert (code_without_lag(code, verdict), worker.wait(WITHIN_S)) == (0, 0)
+    assert "joins, but" not in worker.log()
