@@ -4,6 +4,7 @@ import contextlib
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import cached_property
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -46,6 +47,7 @@ from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.damage import cross_check, needs_cross_check, open_salvaged
+from swarmproof.records.storage.file_list import record_files
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 from swarmproof.records.workloads import is_declared
@@ -54,6 +56,11 @@ from swarmproof.records.workloads import is_declared
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:
     """Return, for each process on another machine, the largest error of its times on the master's clock."""
     return {process: clock.error_ns for process, clock in read_clocks(run).items() if clock.error_ns > 0}
+
+
+def _history_sizes(run: RunDirectory) -> set[tuple[Path, int]]:
+    paths = (path for name, path in record_files(run).items() if name.startswith(("operations/", "events/")))
+    return {(path, path.stat().st_size) for path in paths}
 
 
 @dataclass(slots=True)
@@ -105,7 +112,7 @@ class Case:
         self.claims = self.stated or LINEARIZABLE
         #: The claim that applies to single keys.
         self.claim: Claim = claim_in(self.claims)
-        #: Workers that died with operations that are in no history.
+        #: Workers with operations that the history lacks, because they are lost or still running.
         self.unsalvaged_workers = list(self.info.load.unsalvaged_workers) if unsalvaged is None else unsalvaged
         #: By the name of each damaged file or folder of the run, what is wrong with it.
         self.damage = run.damage if isinstance(run, SalvagedRun) else dict(self.info.damaged_files)
@@ -120,6 +127,7 @@ class Case:
         check_run_formats(run)
         run, info = open_salvaged(run)
         facts = info.to_json()
+        sizes = _history_sizes(run) if info.load.role == "master" and not run.is_listed else None
         of_keys = claim_in(claim or stated_in(facts))
         counts, examples = read_violations(run)
         errors_ns = clock_errors_ns(run)
@@ -138,6 +146,9 @@ class Case:
             claim=claim,
             run=run,
         )
+        if sizes is not None and not case.unsalvaged_workers:
+            # A file that was read later can hold a read of a write that an earlier one did not have yet.
+            case.unsalvaged_workers = sorted({path.stem for path, _ in _history_sizes(run) - sizes})
         _ = case.traffic, case.observations, case._clusters  # any damage must be known before the first check
         if needs_cross_check(run, info):
             cross_check(run, info, latency)
@@ -352,7 +363,7 @@ class Case:
     def harness_problems(self) -> list[str]:
         """Describe the failures of swarmproof itself: those that the supervisor recorded, or else lost workers."""
         problems, lost = list(self.info.harness_problems), self.info.load.lost_workers
-        if lost and not problems:
+        if lost and not (problems or self.info.tolerates_lost_workers):
             problems.append(f"the load generator lost {plural(len(lost), 'worker')}: {', '.join(lost)}")
         return problems
 

@@ -26,6 +26,7 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import EXPORT_FORMAT
@@ -53,6 +54,8 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
     ).to_json()
     header |= case.info.only_final_reads().to_json()  # with its damage, for a reader that ignores `checks`
     header["checks"] = [header_entry(check) for check in assess_run(case) if check.verdict != NOT_APPLICABLE]
+    if case.info.tolerates_lost_workers and (lost := case.info.load.lost_workers):
+        header |= RunInfo(load=LoadInfo(lost_workers=lost)).to_json()
     if LEDGER in case.workloads:
         header["fault_periods"] = case.fault_periods
     if keys := case.older_data.get(KEYS):

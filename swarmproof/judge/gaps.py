@@ -17,8 +17,8 @@ from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import INJECTED_STATUS, LOST_WORKER, SHARED_KEYS
 from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
-from swarmproof.judge.weighing import doubt_result, doubt_violation, with_reservation
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
+from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
@@ -51,6 +51,7 @@ _REPLIES: Final = ("violations", "latency")
 _OLDER_DATA: Final = Message(
     "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
 )
+NEEDS_ALL_WORKERS: Final = "check the data with a finished run in which no worker is lost"
 _PARTIAL: Final = "in the records that are left: "
 
 
@@ -99,12 +100,31 @@ def with_history_damage(check: Assessment, damage: Collection[str]) -> Assessmen
 
 def with_lost_workers(check: Assessment, lost: Sequence[str]) -> Assessment:
     """The last operations of these workers, which the history lacks, may explain a violation."""
+    if lost and check.verdict == UNKNOWN and not check.headline.next_step:
+        return check.with_headline(replace(check.headline, next_step=NEEDS_ALL_WORKERS))
     if not lost or check.verdict != INVALID:
         return check
-    workers = "a worker" if len(lost) == 1 else f"{len(lost)} workers"
-    doubt = Finding.of(LOST_WORKER, UNKNOWN, f"{workers} on another machine died with unrecorded operations")
+    doubt = _missing_operations(lost)
     check = replace(check, evidence=check.evidence | {"unsalvaged_workers": len(lost)})
     return doubt_violation(check, doubt, keeps_proof=True)
+
+
+def with_tolerated_workers(check: Assessment, case: Case) -> Assessment:
+    """The tolerance of lost workers covers no workload: the target may have lost a write that only they knew of.
+
+    A local worker counts too, because it records an acknowledgement up to a second late.
+    """
+    lost = case.info.load.lost_workers
+    return doubt_pass(check, _missing_operations(lost)) if lost and case.info.tolerates_lost_workers else check
+
+
+def _missing_operations(workers: Sequence[str]) -> Finding:
+    return Finding.of(
+        LOST_WORKER,
+        UNKNOWN,
+        f"the records lack the last operations of {plural(len(workers), 'worker')}",
+        NEEDS_ALL_WORKERS,
+    )
 
 
 def with_other_writers(

@@ -36,7 +36,7 @@ from swarmproof.judge.claims import (
 from swarmproof.judge.data.loss_times import with_loss_times
 from swarmproof.judge.history import read_history
 from swarmproof.judge.imported_checks import assessment_of
-from swarmproof.judge.kinds import LOST_WORKER
+from swarmproof.judge.kinds import LOST_WORKER, NO_WORKER_LEFT
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
 from swarmproof.judge.public_check import as_checks
@@ -175,6 +175,7 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
         if name != KEYS:
             found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
             found = [gaps.with_history_damage(check, case.damage) for check in found]
+        found = [gaps.with_tolerated_workers(check, case) for check in found]
         by_workload[name] = [with_loss_times(case.read_back.apply_to(check, name), case) for check in found]
     verdict = verdict_on_claims(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
@@ -204,7 +205,9 @@ def _harness_kinds(case: Case, problems: Sequence[str]) -> dict[str, str]:
     """A process that died is both a harness error and an observation. With one kind, they become one finding."""
     kind = FAILED_HARNESS if any(observed.kind == FAILED_HARNESS for observed in case.observations) else EXIT
     deaths = {problem: kind for problem in problems if problem in (case.info.unexpected_deaths or ())}
-    return deaths or dict.fromkeys(problems[:1] if case.info.load.lost_workers else (), LOST_WORKER)
+    if deaths or not case.info.load.lost_workers or case.info.tolerates_lost_workers:
+        return deaths
+    return dict.fromkeys(problems[:1], NO_WORKER_LEFT if case.info.load.lost_last_worker else LOST_WORKER)
 
 
 def _run_checks(checks: Iterable[Callable[[Case], Assessment | None]], case: Case) -> list[Assessment]:

@@ -13,7 +13,7 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import THRESHOLDS, TOLERATED
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.rulings import Ruling, attributed, unexplained
-from swarmproof.judge.questions import EXPLAINED, FAILING, INVALID, NOT_APPLICABLE, NOT_CLAIMED, UNKNOWN, VALID
+from swarmproof.judge.questions import EXPLAINED, FAILING, INVALID, NOT_APPLICABLE, NOT_CLAIMED, TEST, UNKNOWN, VALID
 from swarmproof.records.histories.ledgers import LEDGER
 
 #: A reason names so many observations; verdict.json has so many of each check.
@@ -44,7 +44,8 @@ def attach_rulings(check: Assessment, rulings: Sequence[Ruling]) -> Assessment:
     """Add rulings without changing the verdict. They can make the kind of the headline more specific."""
     check = replace(check, rulings=(*check.rulings, *rulings))
     explained = (kind_of_observation(ruling.kind) for ruling in rulings if ruling.effect == EXPLAINED)
-    if check.verdict == VALID and any(kind.is_always_listed and not kind.by_fault for kind in explained):
+    violations = (kind for kind in explained if kind.question != TEST)
+    if check.verdict == VALID and any(kind.is_always_listed and not kind.by_fault for kind in violations):
         return check.with_headline(replace(check.headline, kind=TOLERATED))
     return check.with_headline(attributed(check.headline, rulings)) if check.sums_up_observations else check
 

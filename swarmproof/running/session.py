@@ -12,18 +12,15 @@ from swarmproof.core.details import wants_details
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
-from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.phases import TERMINATED, CurrentPhase, Ending
 from swarmproof.records.run.progress import ProgressReader
-from swarmproof.records.run.read_protocol import LOADING, ReadStatus
 from swarmproof.records.run.run_info import (
     Action,
     FinalRead,
     LocustSettings,
     Origin,
     RunInfo,
-    update_load_info,
     update_run_info,
     write_run_info,
 )
@@ -185,12 +182,6 @@ class Session:
         run = self._run
         if not run.file(RECORDS_JSON).exists():
             self.note(RunInfo(interrupted=True, ending=Ending(cause=TERMINATED)).to_json())
-            remote = self._pods.size if self._pods else self._request.launch.expect_workers
-            if remote and (ReadStatus.read(run) or ReadStatus()).stage == LOADING:
-                # Their last writes are missing, though other workers may have recorded reads of them.
-                names = [f"remote worker {number + 1}" for number in range(remote)]
-                with self._writing(RUN_JSON):
-                    update_load_info(run, LoadInfo(unsalvaged_workers=names))
         if run.file(PROGRESS_JSONL).exists() and not run.file(VERDICT_JSON).exists():
             command = f"swarmproof check {shlex.quote(str(run.path))}"
             self._printer.warn(f"the run was terminated without a verdict; `{command}` reports what was recorded")

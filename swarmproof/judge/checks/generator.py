@@ -5,14 +5,18 @@ from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_arrivals
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
+    DIFFERENT_LOAD,
     GENERATOR_TROUBLE,
     LAG,
     LOST_WORKER,
+    NO_WORKER_LEFT,
     RETURNED_WORKER,
     SURPLUS_ARRIVALS,
+    UNEVEN_LOAD,
     UNFINISHED_RUN,
 )
 from swarmproof.judge.verdict import VALID, Examined, grouped
@@ -80,12 +84,15 @@ def assess(case: "Case") -> Assessment | None:
         )
     if load.unfetched_files:
         not_checked.append(f"files that remote workers wrote, which are not fetched: {_some(load.unfetched_files)}")
-    if surplus := _surplus(load):
+    if surplus := surplus_arrivals(load):
         evidence["surplus_arrivals"] = surplus
         counts = (
             f"the workers issued {grouped(load.issued or 0)} {load.rate_counts} where {grouped(load.due or 0)} were due"
         )
-        if surplus < 0:
+        if surplus < 0 and load.planned_users:  # the workers changed
+            is_different = -surplus > MAX_MISSING_SHARE * (load.due or 0)
+            found.append(Observation(DIFFERENT_LOAD if is_different else UNEVEN_LOAD, "", counts))
+        elif surplus < 0:
             troubles.append(Message(counts))
         else:
             why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
@@ -94,9 +101,9 @@ def assess(case: "Case") -> Assessment | None:
     if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
         evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
         not_checked.append(blocked)
-    reason = "the generator kept up and no worker was lost"
+    reason = "the remaining workers kept up" if lost else "the generator kept up and no worker was lost"
     if advice := load.generator_advice:
-        reason = f"no arrival was dropped and no worker lost, but {advice}"
+        reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
     observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *_lag(load), *found)
     finding = Finding.of(NAME, VALID, reason)
@@ -146,8 +153,14 @@ def _of_tasks(case: "Case") -> Iterator[Message]:
 
 def _of_workers(load: LoadInfo, ending: Ending) -> Iterator[Observation]:
     if lost := load.lost_workers:
-        text = f"{len(lost)} workers were lost; their unsaved samples are missing from the percentiles"
-        yield Observation(LOST_WORKER, ", ".join(lost), text)
+        who, about = f"{len(lost)} workers were" if lost[1:] else "1 worker was", load.unsalvaged_requests_about
+        gap = (
+            f"the requests after the last report (one report had about {grouped(about)})"
+            if about
+            else "the last requests"
+        )
+        text = f"{who} lost, so the results lack {gap}"
+        yield Observation(NO_WORKER_LEFT if load.lost_last_worker else LOST_WORKER, ", ".join(lost), text)
     for worker in load.returned_workers:
         yield Observation(RETURNED_WORKER, worker, f"the worker {worker} was cut off from the master for a time")
     if load.role and load.start_ns is not None and load.end_ns is None and ending.cause != TERMINATED:
@@ -160,15 +173,6 @@ def _examined(case: "Case") -> Examined:
         return Examined(0, "requests")
     span = case.latency.span()
     return Examined(sum(case.latency.outcomes()[:3]), "requests", from_s=0.0, to_s=round(span.end_s - span.begin_s, 3))
-
-
-def _surplus(load: LoadInfo) -> int:
-    """How many more arrivals the workers account for than the schedule had; 0 within the tolerance."""
-    counted = [one for one in (load.issued, load.dropped, load.unissued) if one is not None]
-    if load.due is None or load.due_tolerance is None or len(counted) < 3:
-        return 0
-    surplus = sum(counted) - load.due
-    return surplus if abs(surplus) > load.due_tolerance else 0
 
 
 def _shortages(case: "Case", evidence: dict[str, Any]) -> list[Message]:

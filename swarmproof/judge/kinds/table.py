@@ -27,6 +27,7 @@ from swarmproof.records.histories import resource_notes as resources
 from swarmproof.records.run import load_kinds as load
 from swarmproof.records.run import service_kinds as services
 from swarmproof.records.run.invariants import UNTESTED_INVARIANTS, WORKER_ONLY_STATE
+from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 
 # The remedies that several kinds share.
@@ -44,6 +45,7 @@ _WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows 
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
 _COMPARE_LINE: Final = "compare that line of the script with what the server returned"
 _FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
+_JUDGE_THE_REST: Final = f"to judge the limits on the records that arrived, add --tolerate {LOST_WORKERS_TOLERANCE}"
 
 # The groups of kinds in the column `causes`.
 #: Parts of the load that failed.
@@ -74,6 +76,7 @@ _OF_FAILURES: Final = {
     kinds.INCOMPLETE_FINAL_STATE,
     load.ABORTED_LOAD,
 }
+_OF_LOST_WORKERS: Final = frozenset({kinds.GENERATOR_TROUBLE, kinds.DIFFERENT_LOAD, kinds.UNEVEN_LOAD})
 _UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY})
 _OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY})
 _DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
@@ -89,7 +92,7 @@ KINDS: Final[dict[str, Kind]] = {
         "The run was killed, or is still in progress",
         effect=UNKNOWN,
         remedy="wait for the run to end, or run it again",
-        causes=_UNANSWERED | {DAMAGED_RECORDS},
+        causes=_UNANSWERED | {DAMAGED_RECORDS, kinds.LOST_WORKER},
     ),
     kinds.UNRECORDED_WORKER: Kind(
         TEST,
@@ -115,12 +118,21 @@ KINDS: Final[dict[str, Kind]] = {
         remedy="set id_bits = 31 in the user class",
         causes=_OF_FAILURES | _UNPROVEN | {kinds.FAULTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
     ),
+    kinds.NO_WORKER_LEFT: Kind(
+        TEST,
+        "Workers were lost, and none was left to finish the load",
+        effect=UNKNOWN,
+        remedy="see in the workers' logs why they were lost, and run again",
+        causes={kinds.LOST_WORKER, *_OF_LOST_WORKERS},
+    ),
     kinds.LOST_WORKER: Kind(
         TEST,
         "A worker died or was cut off, and did not return",
         effect=UNKNOWN,
-        remedy="see in the worker's log why it was lost, and run again",
-        causes={kinds.GENERATOR_TROUBLE},
+        tolerances=(LOST_WORKERS_TOLERANCE,),
+        remedy=f"see in the worker's log why it was lost; {_JUDGE_THE_REST}",
+        causes=_OF_LOST_WORKERS,
+        is_always_listed=True,
     ),
     services.FAILED_RELAY: Kind(
         TEST,
@@ -770,6 +782,19 @@ KINDS: Final[dict[str, Kind]] = {
     # The load generator.
     kinds.RETURNED_WORKER: Kind(
         TEST, "A worker was cut off from the master, and returned with its records", effect=NOTED
+    ),
+    kinds.DIFFERENT_LOAD: Kind(
+        TEST,
+        "Workers left or were cut off, and the load differed from the requested one by over a tenth",
+        effect=UNKNOWN,
+        tolerances=(LOST_WORKERS_TOLERANCE,),
+        remedy=f"check the workers' connections to the master; {_JUDGE_THE_REST}",
+        is_always_listed=True,
+    ),
+    kinds.UNEVEN_LOAD: Kind(
+        TEST,
+        "Workers left or were cut off, and the load differed from the requested one by up to a tenth",
+        effect=NOTED,
     ),
     kinds.GENERATOR_TROUBLE: Kind(
         TEST,

@@ -4,6 +4,7 @@ import difflib
 from typing import NamedTuple
 
 from swarmproof.judge.kinds.table import KINDS
+from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import split_tolerance
 
 
@@ -30,4 +31,6 @@ def parse_tolerance(text: str) -> Tolerance:
         raise ValueError(
             f"{text!r} is not a tolerance; {hint}write NAME or NAME{{SUBJECT}} with one of: {', '.join(names)}"
         )
+    if name == LOST_WORKERS_TOLERANCE and subject is not None:
+        raise ValueError(f"{text!r} cannot name a worker, because their names change; write {name}")
     return Tolerance(name, subject)

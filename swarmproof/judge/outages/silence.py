@@ -145,7 +145,12 @@ class Demand:
 
     def _load_paused(self, gap: Gap) -> bool:
         """Whether workers were missing or stood still, or the schedule asked for less than half as much as before."""
-        if self._load.lost_workers or self._load.returned_workers or self.was_late(gap.after, gap.before):
+        load = self._load
+        if load.worker_absences:
+            lacks_worker = any(first <= gap.before and gap.after <= last for first, last in load.worker_absences)
+        else:
+            lacks_worker = bool(load.lost_workers or load.returned_workers)
+        if lacks_worker or self.was_late(gap.after, gap.before):
             return True
         if not self._stages:
             return False

@@ -11,16 +11,19 @@ worker had been given when it died is gone with it, for nobody knows which of it
 
 import logging
 from collections import deque
-from time import monotonic
+from time import monotonic, time
 from typing import Any, Final
 
 import numpy as np
 from gevent import get_hub, getcurrent
 from gevent.event import AsyncResult
+from locust import runners
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows
+from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import UsedUpFeed
+from swarmproof.records.tracking.user_life import life_of
 
 logger = logging.getLogger(__name__)
 
@@ -116,6 +119,7 @@ class Asker:
             raise FeedError(f"{self._name}: next_payload cannot wait for the master's rows: take them in on_start")
         place: AsyncResult[bytes | None] = AsyncResult()
         self._waiting.append(place)
+        began_s = monotonic()
         try:
             self._wait(place)
         except BaseException:  # its user is stopped
@@ -124,6 +128,9 @@ class Asker:
             elif (row := place.value) is not None:
                 self._spare.append(row)
             raise
+        finally:
+            if (now_s := monotonic()) > began_s + ASK_AGAIN_S and (life := life_of(getcurrent())):
+                recorder.evidence.load.classes[life.class_name].waiting.update(range(int(began_s), int(now_s)))
         return [] if place.value is None else [place.value]
 
     def _wait(self, place: "AsyncResult[bytes | None]") -> None:
@@ -134,13 +141,19 @@ class Asker:
             place.wait(ASK_AGAIN_S)
             if place.ready():
                 return
-            if monotonic() > give_up_s:
+            if self._is_cut_off():  # Locust ends the worker if that lasts
+                give_up_s = monotonic() + GIVE_UP_S
+            elif monotonic() > give_up_s:
                 raise FeedError(
                     f"the master gives no rows of {self._name}: it needs the locustfile that its workers have, with "
                     "the Feed at the top of the file or of a class"
                 )
             if self._waiting and place is self._waiting[0]:
                 self._send()
+
+    def _is_cut_off(self) -> bool:
+        heard = getattr(self._runner, "last_heartbeat_timestamp", None)
+        return heard is not None and time() > heard + runners.HEARTBEAT_LIVENESS * runners.HEARTBEAT_INTERVAL
 
     def _ask(self) -> None:
         self._number += 1

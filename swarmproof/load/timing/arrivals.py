@@ -26,7 +26,7 @@ Whoever was given an arrival sends at once, with intended_ns = due_ns.
 from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -138,6 +138,15 @@ class Share:
     from_ns: int
     index: int
     count: int
+    #: The part of the arrivals that these processes divide. Workers that are cut off go on issuing the rest.
+    part: float = 1.0
+
+    def includes(self, labels: Any) -> Any:
+        """Return for an array with the numbers of arrivals which of them are this process's."""
+        if self.part == 1:
+            return labels % self.count == self.index
+        ranks = np.floor(labels * self.part)
+        return (np.floor((labels + 1) * self.part) > ranks) & (ranks % self.count == self.index)
 
 
 class Arrivals:
@@ -257,7 +266,7 @@ class Arrivals:
         for share, end_ns in zip(self._shares, bounds, strict=True):
             begin = np.searchsorted(offsets, share.from_ns)
             end = len(offsets) if end_ns is None else np.searchsorted(offsets, end_ns)
-            mine[begin:end] = labels[begin:end] % share.count == share.index if share.index >= 0 else False
+            mine[begin:end] = share.includes(labels[begin:end])
         mine[: done + 1] = False
         numbers = np.flatnonzero(mine)
         self._numbers = numbers.tolist()

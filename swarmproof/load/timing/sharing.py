@@ -10,8 +10,9 @@ process alone has all.
 """
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from fractions import Fraction
 from itertools import pairwise
 from time import monotonic_ns
 from typing import Any, Final
@@ -22,6 +23,7 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.load_control.rate_scope import RateScope, rate_scope, schedules_requests
+from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
 from swarmproof.load.locust_adapter.task_starts import schedule_tasks
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.own_options import own_option
@@ -59,6 +61,8 @@ class Master:
         self._wanting: set[str] = set()
         self._members: list[str] = []
         self._told: set[str] = set()
+        self._parts: dict[str, Fraction] = {}  # of the arrivals, by member
+        self._unreachable: set[str] = set()  # members that were silent at the last change, and kept their parts
         self._origin_ns = 0
         self._first_ns = 0
         self._changes: list[tuple[int, bool]] = []  # from which offset on, and whether any worker has users
@@ -72,6 +76,7 @@ class Master:
         self._wanting = set()
         self._members = []
         self._told = set()
+        self._parts, self._unreachable = {}, set()
         self._origin_ns = self._first_ns = 0
         self._changes = []
         self._schedule = schedule
@@ -116,9 +121,12 @@ class Master:
                 self._origin_ns = monotonic_ns() + START_LEAD_NS
                 self._runner.environment.open_load_origin_ns = self._origin_ns
                 self._share(wanting, 0)
-            elif set(wanting) != set(self._members):
+            elif set(wanting) != set(self._members) or self._silent(self._unreachable) != self._unreachable:
                 logger.info("arrivals are shared by %d workers now (%d before)", len(wanting), len(self._members))
                 self._share(wanting, max(0, monotonic_ns() + RESHARE_LEAD_NS - self._origin_ns))
+
+    def _silent(self, workers: Iterable[str]) -> set[str]:
+        return {worker for worker in workers if is_silent(self._runner.clients[worker])}
 
     def _share(self, members: list[str], from_ns: int, *, is_end: bool = False) -> None:
         # While all workers are missing the arrivals are still due; not so when their users have ended.
@@ -128,15 +136,22 @@ class Master:
         self._members = [worker for worker in self._members if worker in members]
         self._members += [worker for worker in members if worker not in self._members]
         self._told.update(self._members)
-        for worker in self._told:
+        self._unreachable = self._silent(members)
+        kept = {worker: self._parts.get(worker, Fraction()) for worker in self._unreachable}
+        part = Fraction(1) - sum(kept.values())
+        sharing = [worker for worker in self._members if part and worker not in kept]
+        places = {worker: place for place, worker in enumerate(sharing)}
+        self._parts = kept | dict.fromkeys(sharing, part / max(1, len(sharing)))
+        for worker in self._told - self._unreachable:
             data = {
                 "origin_ns": self._origin_ns,
                 "reading": read_clock(),
                 "clock": clock_name(),
                 "from_ns": from_ns,
                 "is_end": is_end,
-                "index": self._members.index(worker) if worker in self._members else -1,
-                "count": max(1, len(self._members)),
+                "index": places.get(worker, -1),
+                "count": max(1, len(sharing)),
+                "part": float(part),
             }
             self._runner.send_message(SHARE, data, client_id=worker)
 
@@ -193,7 +208,7 @@ class Worker:
                 late_ns / 1e9,
             )
         load.start(origin_ns)
-        load.share(Share(from_ns, data["index"], data["count"]))
+        load.share(Share(from_ns, data["index"], data["count"], data.get("part", 1.0)))
 
 
 def _users(environment: Any) -> Iterator[Any]:

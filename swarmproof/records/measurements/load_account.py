@@ -54,6 +54,8 @@ class ClassAccount:
     #: By monotonic second, the users that Locust was asked to run, and those that were running.
     asked: Counter[int] = field(default_factory=Counter)
     running: Counter[int] = field(default_factory=Counter)
+    #: By monotonic second, the running users that waited for a feed's rows from a master that did not answer.
+    waiting: Counter[int] = field(default_factory=Counter)
     #: Includes the users with which Locust replaced others.
     started: int = 0
     #: The users that were still in the think time after their first task when the load ended.
@@ -95,6 +97,7 @@ class ClassAccount:
     def to_plain(self) -> dict[str, Any]:
         entries = {
             "users": {second: [asked, self.running[second]] for second, asked in self.asked.items()},
+            "waiting": dict(self.waiting),
             "started": self.started,
             "in_first_think_time": self.in_first_think_time,
             "ends": [[*end, count] for end, count in self.ends.items()],
@@ -115,6 +118,8 @@ class ClassAccount:
         for second, (asked, running) in plain.get("users", {}).items():
             self.asked[int(second) + shift_s] += int(asked)
             self.running[int(second) + shift_s] += int(running)
+        for second, count in plain.get("waiting", {}).items():
+            self.waiting[int(second) + shift_s] += int(count)
         self.started += int(plain.get("started", 0))
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))
         for second, cause, detail, line, tasks, count in plain.get("ends", ()):

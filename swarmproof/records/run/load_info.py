@@ -9,6 +9,8 @@ from typing import Any, Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.storage.json_record import EMPTY, NULL, JsonRecord
 
+LOST_WORKERS_TOLERANCE: Final = "lost-workers"
+
 _GENERATOR_FIGURES: Final = (
     *("hub_lag_max_s", "unread_p99_s", "unread_max_s", "generator_cpu_share", "generator_advice"),
     *("due", "issued", "unissued", "unreported_requests", "unsalvaged_requests_about", "lost_arrivals_about"),
@@ -156,7 +158,13 @@ class LoadInfo(JsonRecord):
     worker_counts: Mapping[str, WorkerCount] = EMPTY
     lost_workers: Sequence[str] = ()
     returned_workers: Sequence[str] = ()
-    #: Lost workers whose last operations are in no file of the run.
+    #: Whether workers were lost, and none was left at the end of the load.
+    lost_last_worker: bool = False
+    #: If the workers changed: each monotonic second from which the master asked for another number of users, with it.
+    planned_users: Sequence[tuple[int, int]] = ()
+    #: The first and last seconds of the periods in which a worker was silent. Earlier releases did not record them.
+    worker_absences: Sequence[tuple[int, int]] = ()
+    #: Remote workers whose last operations are in no file of the run, because they are lost or still running.
     unsalvaged_workers: Sequence[str] = ()
     #: Requests of lost workers that are in the records but not in Locust's table; None if that is unknown.
     unreported_requests: int | None = NULL

@@ -12,7 +12,7 @@ A value of the wrong type reads as the field's default and is listed in `damaged
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
 
-from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE, LoadInfo
 from swarmproof.records.run.phases import Ending, Phase
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.formats import RUN_FORMAT
@@ -355,6 +355,11 @@ class RunInfo(JsonRecord):
     def all_thresholds(self) -> Mapping[str, str]:
         """The thresholds that the run must meet."""
         return self.thresholds or self.stored_plan.thresholds
+
+    @property
+    def tolerates_lost_workers(self) -> bool:
+        """Whether the loss of a worker is no harness error. The load must have gone on without it."""
+        return LOST_WORKERS_TOLERANCE in self.tolerate and not self.load.lost_last_worker
 
     @property
     def zero_ns(self) -> int | None:

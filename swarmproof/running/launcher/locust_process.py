@@ -358,7 +358,7 @@ class LocustFleet:
         chosen = load.chosen_exit_code or (2 if load.user_errors else None)
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
             return f"Locust {self.commander.describe_end()}; {self.last_words()}"
-        if self.lost_workers:
+        if self.lost_workers and not read_run_info(self._run).tolerates_lost_workers:
             reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
             return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost{reasons}"
         return None

@@ -204,7 +204,7 @@ def test_what_a_lost_worker_may_have_done_convicts_nobody(tmp_path: Path) -> Non
     path.write_text(json.dumps({"unsalvaged_workers": ["worker-b"]}) + "\n" + json.dumps(read))
     verdict = judge_file(path)
     assert verdict.verdict == UNKNOWN
-    assert "a worker on another machine died" in verdict.summary
+    assert "the last operations of 1 worker" in verdict.summary
 
 
 #: Pieces of which histories are made, right and wrong.

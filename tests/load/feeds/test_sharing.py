@@ -64,3 +64,10 @@ def test_a_master_that_knows_nothing_of_the_file_is_told(tmp_path: Path, monkeyp
     asker = asker_of(supply_of(tmp_path, 2), lost=set(range(1_000)))
     with pytest.raises(ValueError, match=r"the master gives no rows of a\.csv: it needs the locustfile"):
         asker.take(1)
+
+
+def test_a_worker_that_is_cut_off_waits_for_its_rows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sharing, "ASK_AGAIN_S", 0.01)
+    monkeypatch.setattr(sharing, "GIVE_UP_S", 0.01)
+    monkeypatch.setattr(Wire, "last_heartbeat_timestamp", 1.0, raising=False)
+    assert asker_of(supply_of(tmp_path, 2), lost=set(range(6))).take(1) == [b'{"n":"0"}']

@@ -1,4 +1,4 @@
-"""The repository's docker-compose.yml and Dockerfile, unchanged: a master and two workers survive a leader kill."""
+"""The repository's docker-compose.yml and Dockerfile, unchanged: a test survives a leader kill and worker restarts."""
 
 import json
 import re
@@ -15,7 +15,7 @@ from tests.support.verdicts import code_without_lag
 from tests.systems.compose import stand_ins
 from tests.systems.compose.engine import docker
 
-pytestmark = [pytest.mark.containers, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.containers, pytest.mark.timeout(900)]
 
 MASTER = "http://127.0.0.1:8089"
 NODES = ("raft1", "raft2", "raft3")
@@ -60,7 +60,28 @@ def ask_master(path: str) -> dict:
     return requests.get(MASTER + path, timeout=DEADLINE_S).json()
 
 
-def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Path) -> None:
+def workers_with_half_of_the_users() -> set[str]:
+    return {worker["id"] for worker in ask_master("/stats/requests")["workers"] if worker["user_count"] == 4}
+
+
+def restart_workers(*numbers: int) -> None:
+    before = workers_with_half_of_the_users()
+    docker("restart", f"--time={DEADLINE_S}", *(f"own-worker-{number}" for number in numbers))
+    wait_until(lambda: len(workers_with_half_of_the_users() - before) == len(numbers), "their users", DEADLINE_S)
+    wait_until(lambda: len(workers_with_half_of_the_users()) == 2, "balanced users", DEADLINE_S)
+
+
+def stop(folder: Path) -> dict:
+    """Stop the test, check that its data is correct, and return its verdict."""
+    requests.post(f"{MASTER}/stop", timeout=DEADLINE_S).raise_for_status()
+    wait_until(lambda: requests.get(f"{MASTER}/swarmproof/report", timeout=DEADLINE_S).ok, "the report", DEADLINE_S)
+    compose("cp", "master:/app/runs", folder)
+    verdict = json.loads((folder / "runs/latest/verdict.json").read_text())
+    assert {"linearizability", "durability"} <= {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
+    return verdict
+
+
+def test_a_leader_kill_and_restarted_workers_are_valid(stack: None, tmp_path: Path) -> None:
     wait_until(lambda: len(ask_master("/stats/requests")["workers"]) == 2, "two workers", DEADLINE_S)
     assert requests.post(f"{MASTER}/swarm", {"user_count": 8, "spawn_rate": 8}, timeout=DEADLINE_S).json()["success"]
     first = leader_among(set(NODES))
@@ -75,11 +96,9 @@ def test_a_leader_kill_under_distributed_load_is_valid(stack: None, tmp_path: Pa
     wait_for_commits(new, new)
     compose("up", "--wait", "--no-deps", "--no-recreate", old)
     wait_for_commits(old, new)
+    restart_workers(1)
+    wait_for_commits(new, new)
 
-    requests.post(f"{MASTER}/stop", timeout=DEADLINE_S).raise_for_status()
-    wait_until(lambda: requests.get(f"{MASTER}/swarmproof/report", timeout=DEADLINE_S).ok, "the report", DEADLINE_S)
-    compose("cp", "master:/app/runs", tmp_path)
-    verdict = json.loads((tmp_path / "runs/latest/verdict.json").read_text())
-    assert {"linearizability", "durability"} <= {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
+    verdict = stop(tmp_path)
     assert verdict["verdict"] == "valid" or code_without_lag(EXIT_UNKNOWN, verdict) == EXIT_VALID, verdict
     assert sample("master", f'swarmproof_verdict{{verdict="{verdict["verdict"]}"}}', 9646) == 1

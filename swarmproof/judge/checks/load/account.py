@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from swarmproof.core.listing import name_some
+from swarmproof.judge.checks.load.deviations import surplus_arrivals, user_deviations
 from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
@@ -147,11 +148,16 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     if workers:
         recorded = sum(worker.held is not None for worker in workers)
         text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
+    if load.lost_workers and workers:
+        text += f" ({len(load.lost_workers)} lost, whose last requests are missing)"
     ended = {
         "finished": sum(user_class.finished for user_class in active),
         "gave up": sum(user_class.gave_up.total() for user_class in active),
     }
     parts = [text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)]
+    parts += map(str, user_deviations([user_class.recorded for user_class in classes], load))
+    if surplus := surplus_arrivals(load):
+        parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
     working = (row for row in active if row.has_run_tasks and not row.is_holding)
     if silent := [row.name for row in working if not (row.task_requests or row.failed)]:
         parts.append(f"the tasks of {name_some(silent)} reported no request")

@@ -6,6 +6,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import (
@@ -17,11 +18,19 @@ from swarmproof.judge.checks.load.account import (
     workers_of,
 )
 from swarmproof.judge.checks.load.connections import connection_figures, observations_of_connections
+from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation, user_deviations
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.kinds import FEWER_USERS, STOPPED_USERS, UNRECORDED_WORKER, UNRUNNABLE_TASK
+from swarmproof.judge.kinds import (
+    DIFFERENT_LOAD,
+    FEWER_USERS,
+    STOPPED_USERS,
+    UNEVEN_LOAD,
+    UNRECORDED_WORKER,
+    UNRUNNABLE_TASK,
+)
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import EndCause
@@ -29,8 +38,6 @@ from swarmproof.records.run.observations import Observation
 
 NAME: Final = "load"
 
-#: If more than this share of a class's users are missing after failures, the run measured a different load.
-MAX_MISSING_SHARE: Final = 0.1
 #: The report lists all tasks.
 _TASKS_NAMED: Final = 10
 _WHY_ENDED: Final = {
@@ -49,8 +56,10 @@ def assess(case: Case) -> Assessment | None:
     latency = case.latency or LatencyStore()
     classes, workers = classes_of(latency), workers_of(latency, case.info.load)
     nodes = Nodes(case, classes)
+    deviations = list(user_deviations([user_class.recorded for user_class in classes], case.info.load))
     observations = (
         *_of_workers(case, workers),
+        *map(_of_deviation, deviations),
         *_of_tasks(classes),
         *FailedLoad(case, latency).observations(),
         *_of_users(classes),
@@ -63,6 +72,8 @@ def assess(case: Case) -> Assessment | None:
     if not (classes or observations):
         return None
     evidence = {"classes": [_figures(user_class) for user_class in classes], "workers": list(map(asdict, workers))}
+    if deviations:
+        evidence["deviations"] = list(map(asdict, deviations))
     summary = describe_load(classes, workers, case.info.load) or "the run has no account of its users"
     return Assessment(
         NAME,
@@ -84,6 +95,12 @@ def _of_workers(case: Case, workers: Sequence[WorkerLoad]) -> Iterator[Observati
             text = f"Locust counted {counted} of the worker {worker.name}, but the records hold {grouped(worker.held)}"
             step = "see in the worker's log why its records are incomplete, and run again"
             yield Observation(UNRECORDED_WORKER, worker.name, text, next_step=step)
+
+
+def _of_deviation(deviation: Deviation) -> Observation:
+    kind = DIFFERENT_LOAD if deviation.share > MAX_MISSING_SHARE else UNEVEN_LOAD
+    text = f"the records show {deviation}, which is {deviation.share:.1%} of the load"
+    return Observation(kind, "", text, deviation.first_s * NS_PER_S, (deviation.last_s + 1) * NS_PER_S)
 
 
 def _of_tasks(classes: Sequence[ClassLoad]) -> Iterator[Observation]:

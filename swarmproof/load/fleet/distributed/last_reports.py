@@ -41,11 +41,11 @@ class Outstanding:
         """Whether `worker` has more to send, and has reported recently."""
         return worker in self._heard_at and time.monotonic() <= self._heard_at[worker] + SILENCE_S
 
-    def wait(self) -> set[str]:
-        """Wait while any of them still reports; returns those whose records remain incomplete."""
+    def wait(self, awaits_return: Callable[[], bool] = bool) -> set[str]:
+        """Wait while any of them still reports or can return; returns those whose records remain incomplete."""
         self.progress.restart()
         while self._heard_at:
-            if self.progress.has_expired or not any(map(self.is_reporting, self._heard_at)):
+            if self.progress.has_expired or not (any(map(self.is_reporting, self._heard_at)) or awaits_return()):
                 logger.warning("%d workers did not send a final report", len(self._heard_at))
                 break
             advance(_RECEIVING)
@@ -54,13 +54,16 @@ class Outstanding:
 
 
 def wait_for_last_reports(
-    runner: Any, progress: StallTimer | None = None, expects_more: Callable[[], bool] = bool
+    runner: Any,
+    progress: StallTimer | None = None,
+    expects_more: Callable[[], bool] = bool,
+    awaits_return: Callable[[], bool] = bool,
 ) -> set[str]:
     """Tell the workers to quit and process their remaining messages. Call it on a master that is quitting.
 
     Returns the ids of the workers that never confirmed. A worker that died in the last seconds of a run is noticed only
     here. The caller restarts `progress` while a backlog of records arrives. `expects_more` returns whether a worker
-    that has already confirmed still has records to send.
+    that has already confirmed still has records to send, and `awaits_return` whether a silent one may be cut off.
     """
     if len(runner.greenlet):  # stopped by a signal, so Locust has not told the workers to quit yet
         runner.quit()
@@ -70,11 +73,11 @@ def wait_for_last_reports(
     progress.limit_s += silence_s
     progress.restart()
     heard = time.monotonic()
-    while (waited_for or expects_more()) and not progress.has_expired:
+    while (waited_for or expects_more() or awaits_return()) and not progress.has_expired:
         advance(_RECEIVING)
         # Poll first: Locust's reader was killed in a blocking read, which the socket still considers in progress.
         if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:
-            if time.monotonic() - heard > silence_s:
+            if time.monotonic() - heard > silence_s and not awaits_return():
                 break
             gevent.sleep(LOOK_EVERY_S)
             continue

@@ -1,81 +1,167 @@
-"""Tracks lost workers. One that missed its heartbeats for 3 s may only be paused or partitioned, and can return."""
+"""Follows the workers of a test. A silent one can return, so only the last reports decide which are lost."""
 
 import logging
 import time
+from collections.abc import Callable
+from functools import cached_property
 from typing import Any, Final
 
 import gevent
-from locust.runners import STATE_RUNNING, MasterRunner
+from locust import runners
+from locust.runners import STATE_MISSING, MasterRunner
 
+from swarmproof.core.intervals import joined
+from swarmproof.load.fleet.distributed.rebalancing import Rebalancer
+from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.membership import heartbeats
+from swarmproof.load.locust_adapter.membership.dispatch import Dispatch
+from swarmproof.load.locust_adapter.membership.last_worker import LastWorker
 from swarmproof.records.run.load_info import LoadInfo
 
 logger = logging.getLogger("swarmproof.fleet")
 
-#: How long to watch for surplus users after a worker returns. Its next report (every 3 s) has its user count.
-BALANCE_WITHIN_S: Final = 10.0
+#: All changes within this time lead to one new assignment of the users.
+_LOOK_EVERY_S: Final = 0.25
 
 
 class LostWorkers:
-    """The ids of the workers that were lost, and that returned, in one run. Empty unless this is a master."""
+    """For each test, call `start` and `watch`, and `settle` after the last reports. Only a master has workers."""
 
-    def __init__(self, runner: Any) -> None:
-        self._runner = runner if isinstance(runner, MasterRunner) else None
+    def __init__(self, runner: Any, is_recording: Callable[[str], bool] = bool) -> None:
+        """`is_recording` returns whether a worker has not sent its last report yet."""
+        self._runner, self._is_recording = runner, is_recording
+        self._watcher: Any = None
+        self._is_master = isinstance(runner, MasterRunner)
+        if self._is_master:
+            self._dispatch = Dispatch(runner)
+            prepend_listener(runner.environment.events.test_stopping, self._stop_watching)
+        self.start()
+
+    def start(self) -> None:
+        self._stop_watching()
+        #: Until `settle`, the workers that are silent.
         self.lost: set[str] = set()
         self.returned: set[str] = set()
         self._on_disk: set[str] = set()
-        self._absent: set[str] = set()  # missing since before this run; Locust lists them for another minute
-        self._balance_until = 0.0
+        self._members: set[str] = set()  # not silent, or silent with their users
+        self._exits_at: dict[str, float] = {}
+        self._planned_users: dict[int, int] = {}
+        self._absences: list[tuple[int, int]] = []
+        self._stopped_s = 0.0
+        self._has_changed = self._is_settled = False
 
-    def start(self) -> None:
-        self.lost, self.returned, self._on_disk = set(), set(), set()
-        self._absent = {client.id for client in self._runner.clients.missing} if self._runner else set()
-        self._balance_until = 0.0
+    def watch(self) -> None:
+        """Follow the workers and rebalance their users until the test stops."""
+        if self._is_master:
+            self._rebalancer = Rebalancer(self._runner, self._dispatch)
+            self._dispatch.is_deferring = True
+            self._watcher = self._runner.greenlet.spawn(self._look_forever)
+
+    @cached_property
+    def _last(self) -> LastWorker:
+        """Created with the first test, when the other wrappers of the runner are in place."""
+        return LastWorker(self._runner, self._may_restart)
+
+    def _may_restart(self, worker: str) -> bool:
+        """Only after a signal does a worker quit before its last report. A headless master exits with its workers."""
+        return self._watcher is not None and bool(self._runner.environment.web_ui) and self._is_recording(worker)
 
     def has_files_here(self, worker: str) -> None:
         """Note that `worker` writes directly into the run directory, so its records survive its death."""
         self._on_disk.add(worker)
-        self._absent.discard(worker)
 
-    def look(self) -> None:
-        """Update the lost and returned workers from Locust's runner. Call it once a second."""
-        if self._runner is None:
-            return
-        clients = self._runner.clients
-        for client in clients.missing:
-            if client.id not in self.lost and client.id not in self._absent:
-                self.lost.add(client.id)
-                logger.warning("worker %s is lost; its unreported requests are missing from Locust's table", client.id)
-        for client in clients.ready + clients.spawning + clients.running:
-            self._absent.discard(client.id)
-            if client.id in self.lost:
-                self.lost.remove(client.id)
-                self.returned.add(client.id)
-                self._balance_until = time.monotonic() + BALANCE_WITHIN_S
-                logger.warning("worker %s is back and is sending its pending reports", client.id)
-        self._balance()
+    def remote_among(self, workers: set[str]) -> list[str]:
+        return sorted(workers - self._on_disk)
 
-    def _balance(self) -> None:
-        """Remove surplus users. A worker that returns while Locust hands its users to others keeps them too."""
-        runner = self._runner
-        if runner is None or time.monotonic() > self._balance_until or not runner.rebalancing_enabled():
+    def _look_forever(self) -> None:
+        while self.look():
+            gevent.sleep(_LOOK_EVERY_S)
+        logger.error("no worker is left; ending the test")
+        gevent.spawn(self._runner.stop if self._runner.environment.web_ui else self._runner.quit)
+
+    def look(self) -> bool:
+        """Notice the workers that fell silent or returned. Returns False if all have been silent for too long."""
+        heard: list[Any] = []
+        silent: list[Any] = []
+        for node in self._runner.clients.all:
+            heartbeats.hold(node)
+            if node.state != STATE_MISSING and node is not self._last.node:
+                (silent if heartbeats.is_silent(node) else heard).append(node)
+        for node in silent:
+            if node.id not in self.lost:
+                self.lost.add(node.id)
+                logger.warning("worker %s has sent no heartbeat for %g s", node.id, heartbeats.silence_s(node))
+        for node in heard:
+            self.note_return(node.id)
+        if heard:
+            self._last.deliver()
+        if absent := [*silent, *filter(None, [self._last.node])]:
+            self._note_absence(time.monotonic(), max(map(heartbeats.silence_s, absent)))
+        members = {node.id for node in (*heard, *silent)}
+        self._has_changed |= bool(self._members) and members != self._members
+        self._members = members
+        if (users := self._dispatch.users) != next(reversed(self._planned_users.values()), 0):
+            self._planned_users[int(time.monotonic())] = users
+        self._rebalancer.update(heard, silent)
+        return bool(heard) or not absent or max(map(heartbeats.exits_in_s, absent)) > 0
+
+    def note_return(self, worker: str) -> None:
+        """Note a heartbeat or a last report. After `settle` it is too late, because the final reads have begun."""
+        if worker in self.lost and not self._is_settled:
+            self.lost.remove(worker)
+            self.returned.add(worker)
+            logger.warning("worker %s is back", worker)
+
+    def _note_absence(self, until_s: float, silence_s: float) -> None:
+        """A worker's records end with the report before its silence."""
+        period = int(until_s - silence_s - runners.WORKER_REPORT_INTERVAL), int(until_s) + 1
+        self._absences[-1:] = joined([*self._absences[-1:], period])
+
+    def _stop_watching(self, **_: Any) -> None:
+        if self._watcher is None:
             return
-        is_settled = runner.state == STATE_RUNNING and runner.spawning_completed
-        if is_settled and runner.user_count > runner.target_user_count:
-            self._balance_until = 0.0
-            logger.info("%d users are running instead of %d: rebalancing", runner.user_count, runner.target_user_count)
-            gevent.spawn(runner.start, runner.target_user_count, runner.spawn_rate)
+        self._watcher.kill(block=False)
+        self._watcher, self._dispatch.is_deferring, self._stopped_s = None, False, time.monotonic()
+        self._last.discard()
+        nodes = list(self._runner.clients.all)
+        self._members = {node.id for node in nodes if node.state != STATE_MISSING}
+        for node in nodes:
+            if node.id not in self._on_disk and heartbeats.is_connected(self._runner, node):
+                self._exits_at[node.id] = self._stopped_s + (left_s := heartbeats.exits_in_s(node))
+                if node.id in self.lost and left_s > 0:
+                    logger.warning("waiting up to %.0f s for worker %s, whose users may still run", left_s, node.id)
+            heartbeats.release(node)
+
+    def may_be_cut_off(self, worker: str) -> bool:
+        """After the load: whether a remote worker may still be writing to the target, and can still return."""
+        return time.monotonic() < self._exits_at.get(worker, 0.0)
+
+    def settle(self, incomplete: set[str]) -> None:
+        """Declare the silent workers lost, and also those whose reports are `incomplete`."""
+        if self._is_settled or not self._is_master:
+            return
+        if incomplete - self.lost:
+            self._note_absence(self._stopped_s, runners.HEARTBEAT_LIVENESS * runners.HEARTBEAT_INTERVAL)
+        self._is_settled = True
+        self.lost |= incomplete
+        for worker in self.lost:  # Locust's web UI would show "stopping" for as long as they are listed
+            self._runner.clients.pop(worker, None)
+        if self.lost or not self._members:
+            self._runner.check_stopped()
 
     def facts(self) -> dict[str, Any]:
-        """Return the entries for run.json. `unsalvaged_workers` are lost workers whose last records are missing."""
-        workers = LoadInfo(
-            lost_workers=sorted(self.lost),
-            returned_workers=sorted(self.returned),
-            unsalvaged_workers=sorted(self.lost - self._on_disk),
-        )
+        """Return the entries for run.json."""
+        workers = LoadInfo(lost_workers=sorted(self.lost), returned_workers=sorted(self.returned - self.lost))
+        if self._has_changed or self.lost or self.returned:
+            workers |= LoadInfo(
+                planned_users=list(self._planned_users.items()),
+                worker_absences=list(self._absences),
+                lost_last_worker=bool(self.lost) and self._members <= self.lost,
+            )
         return (workers | self._due()).to_json()
 
     def _due(self) -> LoadInfo:
         """In open load, return how many arrivals were due. A worker can miss its share without being lost."""
-        environment: Any = self._runner.environment if self._runner else None
+        environment: Any = self._runner.environment if self._is_master else None
         tolerance = getattr(environment, "open_load_tolerance", None)
         return LoadInfo() if tolerance is None else LoadInfo(due=environment.open_load_due(), due_tolerance=tolerance)

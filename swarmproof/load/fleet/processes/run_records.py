@@ -199,7 +199,7 @@ class RunRecords:
         if is_last and lost and self.offered.rate and hasattr(environment, "open_load_due"):
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(environment.open_load_due()))
         load |= LoadInfo(
-            ended_by_script=self.ending.is_by_script and not lost,
+            ended_by_script=self.ending.is_by_script and not workers.lost_last_worker,
             target_users=int(self.ending.target_users),
             ramp_target_users=int(self.ending.ramp_target_users),
             unreachable=self.ending.unreachable,

@@ -1,5 +1,6 @@
 """What a master knows of its workers during one test: their records, their clocks, and which of them are lost."""
 
+import contextlib
 import logging
 from collections.abc import Callable
 from typing import Any
@@ -19,7 +20,8 @@ from swarmproof.records.measurements.latency import Delta, LatencyStore
 from swarmproof.records.merging.merger import Merger
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.progress import ProgressLine
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run.run_info import update_load_info
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -31,7 +33,7 @@ class WorkerReports:
         self, runner: Any, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
     ) -> None:
         self._runner, self._add, self._on_report = runner, add, on_report
-        self._losses = LostWorkers(runner)
+        self._losses = LostWorkers(runner, lambda worker: worker in self._recording)
         self._receiver: Receiver | None = None
         self._merger: Merger | None = None
         self._backlogs = Backlogs()
@@ -39,6 +41,8 @@ class WorkerReports:
         self._recording: set[str] = set()  # workers that have begun this test, and not sent their last report
         self._clocks = clock_offsets.attach(runner, str)
         self._counts = WorkerCounts()
+        self._run: RunDirectory | None = None
+        self._unsent: list[str] = []  # as last written to run.json
         self.unreported = Unreported()
 
     @property
@@ -58,12 +62,14 @@ class WorkerReports:
 
     def receive_into(self, run: RunDirectory, clock: Reading) -> None:
         self._receiver, self._merger = Receiver(run), Merger(run, clock, self._add)
+        self._run, self._unsent = run, []
+        self._losses.watch()
         if self._clocks:
             self._clocks.start(run)
 
     def look(self) -> None:
-        """Notice the workers that have gone missing, and those that have users."""
-        self._losses.look()
+        """Notice the workers that have users, and those that have records to send."""
+        self._note_unsent()
         for client in self._runner.clients.all if self._receiver else ():
             if client.state != STATE_MISSING:
                 self._counts.note_users(client.id, client.user_count)
@@ -82,6 +88,18 @@ class WorkerReports:
             self._losses.has_files_here(worker)
         self._recording.add(worker)
         self._outstanding.heard(worker, is_last=False)
+        if not (has_files_here or self._unsent):
+            self._note_unsent()
+
+    def _with_unsent_records(self) -> list[str]:
+        return self._losses.remote_among(self._recording | self.lost)
+
+    def _note_unsent(self) -> None:
+        """The run may be checked while it is in progress, or after this process was killed."""
+        if self._receiver and self._run and (unsent := self._with_unsent_records()) != self._unsent:
+            with contextlib.suppress(OSError, RunDirectoryError):  # the next look tries again
+                update_load_info(self._run, LoadInfo(unsalvaged_workers=unsent))
+                self._unsent = unsent
 
     def receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
         """The listener of Locust's `worker_report`."""
@@ -99,6 +117,7 @@ class WorkerReports:
                 self._runner.send_message(RESEND, receiver.lacking, client_id=client_id)
             if is_last := report.get("is_last", True):
                 self._recording.discard(client_id)
+                self._losses.note_return(client_id)
             self._outstanding.heard(client_id, is_last=is_last and not receiver.lacking)
             if report.get("wants_receipt"):  # part of the backlog of a worker that has stopped
                 self._runner.send_message(RECEIPT, client_id=client_id)
@@ -122,7 +141,7 @@ class WorkerReports:
 
     def wait_after_stop(self) -> None:
         """Wait for the last reports of workers that stay for another test."""
-        self._losses.lost |= self._outstanding.wait()
+        self._losses.settle(self._outstanding.wait(self._awaits_return))
 
     def wait_after_quit(self) -> None:
         """Wait for the last reports of all workers.
@@ -130,10 +149,15 @@ class WorkerReports:
         After a signal, a worker says that it quits before it stops its users. Locust then forgets it, and would neither
         wait for its records nor notice that it was killed.
         """
-        self.look()  # one may have gone missing since the last second
-        self._losses.lost |= wait_for_last_reports(self._runner, self._outstanding.progress, self._expects_more)
-        self._losses.lost |= self._recording
+        self.look()
+        silent = wait_for_last_reports(
+            self._runner, self._outstanding.progress, self._expects_more, self._awaits_return
+        )
+        self._losses.settle(silent | self._recording)
         self.merge()
+
+    def _awaits_return(self) -> bool:
+        return any(map(self._losses.may_be_cut_off, self._recording))
 
     def _expects_more(self) -> bool:
         return any(map(self._outstanding.is_reporting, self._recording - self.lost))
@@ -150,6 +174,9 @@ class WorkerReports:
         """Return their entries of run.json."""
         self.merge()
         info = LoadInfo.from_json(self._losses.facts() | (self._clocks.facts() if self._clocks else {}))
+        info |= LoadInfo(unsalvaged_workers=self._with_unsent_records())
         if lost := list(info.lost_workers):
-            info |= LoadInfo.from_json(self.unreported.facts(reported, recorded(), lost, list(info.unsalvaged_workers)))
+            info |= LoadInfo.from_json(
+                self.unreported.facts(reported, recorded(), lost, self._losses.remote_among(self.lost))
+            )
         return info | LoadInfo(worker_counts=self._counts.by_worker()).without_empty()

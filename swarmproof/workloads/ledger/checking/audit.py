@@ -13,6 +13,7 @@ import numpy as np
 
 from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
+from swarmproof.judge.gaps import NEEDS_ALL_WORKERS
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.ledgers import SAW, STOPPED, Reading
@@ -83,7 +84,8 @@ class Audit:
             )
         if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):
             return Message(
-                f"{plural(len(asked.lost_workers), 'worker')} died with unrecorded writes, which may be edits"
+                f"the records lack the last writes of {plural(len(asked.lost_workers), 'worker')}, which may be edits",
+                NEEDS_ALL_WORKERS,
             )
         return ledger.why_unreadable()
 

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from swarmproof.core.message import Message
+from swarmproof.judge.gaps import NEEDS_ALL_WORKERS
 from swarmproof.judge.verdict import plural
 from swarmproof.records.histories.entry_values import WHOLE, label_of
 from swarmproof.records.histories.ledgers import CHANGE, SAW
@@ -29,7 +30,8 @@ def incomplete_records(audit: Audit) -> Iterator[Uncertainty]:
     """The final read cannot be matched with a write that is unrecorded, has no id, or came after it."""
     assert audit.tally is not None
     if workers := audit.asked.lost_workers:
-        yield Uncertainty(Cause.LOST_WORKER, Message(f"{plural(len(workers), 'worker')} died with unrecorded writes"))
+        text = f"the records lack the last writes of {plural(len(workers), 'worker')}"
+        yield Uncertainty(Cause.LOST_WORKER, Message(text, NEEDS_ALL_WORKERS))
     if count := int((audit.tally.missing & ~audit.tally.visible).sum()):
         text = f"the reader uses ids, but none was assigned to {plural(count, 'write')} that must exist"
         yield Uncertainty(Cause.WITHOUT_ID, Message(text, "call ref.assign(), or have the reader return refs"))

@@ -330,13 +330,14 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
     sizes = f"successive final reads showed {', '.join(map(str, how.sizes))} entries of this test"
     orphans: Sequence[Any] = [facts["orphans"], *facts["orphan_refs"]] if audit.orphans.rows else []
     refused = [facts["refused_present"], *facts["refused_present_refs"]]
+    unwritten = () if audit.asked.lost_workers else how.unwritten  # `incomplete_records` has the cause
     for kind, counted, what in (
         (records.VANISHED_WRITES, how.vanished, f"found and later missing; {sizes}"),
         (records.VANISHED_WRITES, how.reverted, "as last edited in one final read, but not in a later one"),
         (records.DISAGREEING_READS, how.unsteady, f"not the same in every read; {sizes}"),
         (records.ORPHAN_ENTRIES, orphans, f"present here but not in {audit.ledger.follows}"),
         (records.REFUSED_ENTRIES, refused, "present although refused"),
-        (records.UNWRITTEN_ENTRIES, how.unwritten, "named like this test's refs, but by no recorded write"),
+        (records.UNWRITTEN_ENTRIES, unwritten, "named like this test's refs, but by no recorded write"),
         (records.ALTERED_ENTRIES, how.altered, "similar to this test's refs, but not equal to any"),
     ):
         if counted and counted[0]:

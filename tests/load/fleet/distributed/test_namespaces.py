@@ -131,7 +131,7 @@ def test_a_worker_host_that_is_cut_off_and_healed_loses_nothing(folder: Path) ->
         fleet.wait("all users", users=8, workers=2, lost_workers=0)
         wait_until(lambda: len(read_clocks(fleet.run)) == 2, "both clocks to be measured", 30)
         network.host("worker2").cut()
-        fleet.wait("the worker to be missed, and its users moved", workers=1, lost_workers=1, users=8)
+        fleet.wait("the worker to be missed", workers=2, lost_workers=1, users=8)
         network.host("worker2").heal()
         back = fleet.wait("the worker to be back", workers=2, lost_workers=0, users=8)
         scrape = [

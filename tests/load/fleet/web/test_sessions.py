@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 import requests
 
@@ -140,3 +141,25 @@ def test_a_lost_worker_and_a_rate_belong_to_their_own_test(tmp_path: Path) -> No
             assert ui.verdict() == "valid"
     assert [len(read_run_info(run).load.lost_workers) for run in (first, second)] == [1, 0]
     assert not read_run_info(second).load.due
+
+
+@pytest.mark.extended
+def test_a_test_outlives_the_restart_of_its_only_worker(tmp_path: Path) -> None:
+    port = str(free_ports(1)[0])
+    worker = (*LOCUST, "--worker", "--master-port", port)
+    with session(tmp_path, *LOCUST, "--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", port) as ui:
+        with started(tmp_path, *worker) as first:
+            wait_until(lambda: 'workers{state="ready"} 1' in ui.get("/metrics").text, "the worker", WITHIN_S)
+            assert ui.swarm()
+            run = ui.wait_for_requests()
+            psutil.Process(first.pid).terminate()
+            first.wait(WITHIN_S)
+        with started(tmp_path, *worker) as second:
+            wait_until(lambda: list(run.latency_dir.glob(f"worker-*-{second.pid}.*")), "its successor", WITHIN_S)
+            psutil.Process(second.pid).terminate()
+            second.wait(WITHIN_S)
+        ui.post("/stop")
+        assert ui.verdict() in ("valid", "unknown")  # the gap may be over a tenth of the load
+        wait_until(lambda: ui.get("/stats/requests").json()["state"] == "stopped", "the stop", WITHIN_S)
+    load = read_run_info(run).load
+    assert (len(load.worker_counts), list(load.lost_workers)) == (2, [])
