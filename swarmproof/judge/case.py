@@ -2,10 +2,11 @@
 
 import contextlib
 from collections import Counter
-from dataclasses import dataclass, field
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -16,10 +17,10 @@ from swarmproof.judge.data.lost_writes import lost_writes
 from swarmproof.judge.data.older_data import older_data
 from swarmproof.judge.data.shared_keys import SharedKeys, shared_keys
 from swarmproof.judge.data.stale_reads import StaleReads, stale_reads
-from swarmproof.judge.history import NEVER, NONE, Bools, History, Ints, Value, read_history, same
+from swarmproof.judge.history import NONE, Bools, History, Ints, Value, same
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.judge.node_names import NodeNames
-from swarmproof.judge.order.linearizability import Limits, Linearizability, check
+from swarmproof.judge.order.linearizability import Effort, Limits, Linearizability, check
 from swarmproof.judge.order.sequential import Sequential, check_sequential
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.deadline import Deadline, deadlines_of, recovery_deadline
@@ -28,6 +29,8 @@ from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.judge.parts.divided_history import DividedHistory, read_in_parts
+from swarmproof.judge.parts.spool import Spool
 from swarmproof.judge.read_back import ReadBack
 from swarmproof.judge.run_events import RunEvents, gathered, run_events
 from swarmproof.judge.verdict import Examined, plural
@@ -71,12 +74,22 @@ class Protocol:
     examples: list[Violation] = field(default_factory=list)
 
 
+class _PartResults(NamedTuple):
+    linearizability: Linearizability
+    lost: dict[int, tuple[Ints, int]]
+    stale: StaleReads
+
+
 class Case:
-    """The input of every check: one run, or one bare history. Results that checks share are computed once."""
+    """The input of every check: one run, or one bare history. Results that checks share are computed once.
+
+    Checks read the history of keys through `outline` and `parts`. They use `history`, `linearizability`, `sequential`,
+    `lost` and `stale` only on a part, because on the whole case these load the whole history into memory.
+    """
 
     def __init__(
         self,
-        history: History,
+        history: History | DividedHistory,
         *,
         faults: list[FaultRecord] | None = None,
         latency: LatencyStore | None = None,
@@ -91,7 +104,8 @@ class Case:
         run: RunDirectory | None = None,
     ) -> None:
         self.run = run
-        self.history = history
+        self.divided = history if isinstance(history, DividedHistory) else DividedHistory.of(history)
+        self.outline = self.divided.outline
         #: The history of the workloads other than keys, such as queues, transactions and ledgers.
         self.events = events or gathered(())
         self.faults = faults or []
@@ -134,7 +148,7 @@ class Case:
         events = run_events(run, errors_ns)
         latency = LatencyStore.load(run)
         case = cls(
-            read_history(user_operations(run), widen_ns=errors_ns, sessions=of_keys != LINEARIZABLE),
+            read_in_parts(user_operations(run), widen_ns=errors_ns, sessions=of_keys != LINEARIZABLE),
             clock_errors_ns=errors_ns,
             faults=read_faults(run),
             leaders=read_leaders(run),
@@ -195,8 +209,37 @@ class Case:
         """The moment that all texts count seconds from: the start of the load, or else the first operation."""
         if (start_ns := self.info.zero_ns) is not None:
             return start_ns
-        calls = (self.history.call, self.events.activity.call)
+        calls = (self.outline.call, self.events.activity.call)
         return min((int(column.min()) for column in calls if len(column)), default=0)
+
+    def parts(self) -> Iterator["CasePart"]:
+        """Load one part after the other. Errors: HistoryError."""
+        return map(self.part, range(len(self.divided.parts)))
+
+    def part(self, number: int) -> "CasePart":
+        """Load a part with the results that checks share. Errors: HistoryError."""
+        known, lost, stale = self._part_results[number]
+        part = CasePart(self, number)
+        lineage = replace(known.lineage, values=part.history.values + known.lineage.values)
+        part.linearizability, part.lost, part.stale = replace(known, lineage=lineage), lost, stale
+        return part
+
+    @cached_property
+    def _part_results(self) -> Spool[_PartResults]:
+        results: Spool[_PartResults] = Spool()
+        effort = Effort()
+        for number in range(len(self.divided.parts)):
+            part = CasePart(self, number)
+            part.linearizability = check(part.history, self.limits, effort)
+            found = _PartResults(part.linearizability, part.lost, part.stale)
+            del found.linearizability.lineage.values[: len(part.history.values)]  # the part's file has them already
+            results.append(found)
+        return results
+
+    @cached_property
+    def history(self) -> History:
+        """The operations on keys, with their values."""
+        return self.divided.whole()
 
     @cached_property
     def linearizability(self) -> Linearizability:
@@ -278,12 +321,12 @@ class Case:
     @cached_property
     def older_data(self) -> dict[str, list[str]]:
         """By workload, the names that the script chose on an existing store, and that seem to have held data."""
-        return older_data(self.history, self.events.others, [cluster.mark for cluster in self._clusters])
+        return older_data(self.divided, self.events.others, [cluster.mark for cluster in self._clusters])
 
     @cached_property
     def shared_keys(self) -> dict[str, SharedKeys]:
         """By workload, its keys that another workload writes."""
-        return shared_keys(self.history, self.events)
+        return shared_keys(self.outline, self.events)
 
     @cached_property
     def _clusters(self) -> list[ExistingCluster]:
@@ -306,8 +349,8 @@ class Case:
     @cached_property
     def lasted_ns(self) -> int:
         """The time from `start_ns` to the last call or return of an operation on a key."""
-        ends = np.where(self.history.ret == NEVER, self.history.call, self.history.ret)
-        return int(ends.max()) - self.start_ns if len(ends) else 0
+        rows = np.ones(len(self.outline), np.bool_)
+        return self.outline.period_ns(rows)[1] - self.start_ns if len(rows) else 0
 
     def seconds(self, at_ns: int) -> float:
         """Convert a moment of the monotonic clock to seconds since `start_ns`."""
@@ -316,23 +359,23 @@ class Case:
     @property
     def operations(self) -> int:
         """The number of operations in the histories of all workloads."""
-        return len(self.history) + len(self.events.activity.call)
+        return len(self.outline) + len(self.events.activity.call)
 
     @property
     def workloads(self) -> list[str]:
         """The names of the workloads that have a history, or should have one."""
         found = self.events.workloads
-        return [*found, KEYS] if len(self.history) or self.expects_history() else found
+        return [*found, KEYS] if len(self.outline) or self.expects_history() else found
 
     def examined(self, rows: Bools, what: str = "operations") -> Examined:
-        """Summarize these rows of the history for a check. Final reads add their nodes, but are not counted."""
-        history = self.history
-        nodes = tuple(f"n{node}" for node in np.unique(history.node[rows]).tolist() if node != NONE)
-        call, ret = history.call[rows & ~history.final], history.ret[rows & ~history.final]
-        if not len(call):
+        """Summarize these rows of the outline for a check. Final reads add their nodes, but are not counted."""
+        outline = self.outline
+        nodes = tuple(f"n{node}" for node in np.unique(outline.node[rows]).tolist() if node != NONE)
+        counted = rows & ~outline.final
+        if not counted.any():
             return Examined(0, what, nodes)
-        first, last = int(call.min()), int(np.where(ret == NEVER, call, ret).max())
-        return Examined(len(call), what, nodes, round(self.seconds(first), 3), round(self.seconds(last), 3))
+        first, last = outline.period_ns(counted)
+        return Examined(int(counted.sum()), what, nodes, round(self.seconds(first), 3), round(self.seconds(last), 3))
 
     @property
     def split_folders(self) -> list[str]:
@@ -374,3 +417,15 @@ class Case:
         has_events = not all(map(is_declared, self.events.workloads))
         names = self.latency.operations() if self.latency and not has_events else []
         return any(name.startswith("kv ") for name in names)
+
+
+class CasePart(Case):
+    """A case whose `history`, and the results derived from it, cover one part. All else is that of the whole case."""
+
+    def __init__(self, whole: Case, number: int) -> None:
+        of_history = (*_PartResults._fields, "sequential")
+        vars(self).update({name: value for name, value in vars(whole).items() if name not in of_history})
+        self.start_ns, self.node_names, self.read_back = whole.start_ns, whole.node_names, whole.read_back
+        self.number = number
+        #: `keys` and `rows` translate the numbers of `history` into those of `outline`.
+        self.history, self.keys, self.rows = whole.divided.parts[number]

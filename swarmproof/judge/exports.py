@@ -14,9 +14,9 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, claim_in, stated_in
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign import own
-from swarmproof.judge.history import read_history
 from swarmproof.judge.judging import assess_run, verdict_of
 from swarmproof.judge.observations.rulings import Ruling
+from swarmproof.judge.parts.divided_history import read_in_parts
 from swarmproof.judge.run_events import as_line, gathered, with_models
 from swarmproof.judge.verdict import INVARIANT, NOT_APPLICABLE, SEVERITY, Check, Verdict, plural
 from swarmproof.records.histories.events import read_event_fields
@@ -64,9 +64,9 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         header["objects_with_older_data"] = objects
     operations = user_operations(run)
     is_earlier = case.info.is_before_stated_claims
-    if is_earlier and len(case.history):
+    if is_earlier and len(case.outline):
         # The export of a run of an earlier release keeps every line that it had; readers skip the probes.
-        header["probe_keys"] = sorted({one.key for one in read_operations(run)} - set(case.history.keys))
+        header["probe_keys"] = sorted({one.key for one in read_operations(run)} - set(case.outline.keys))
         operations = read_operations(run)
     _write_line({HEADER: header} | EXPORT_FORMAT.stamp({}), file)
     if case.unsalvaged_workers:
@@ -88,7 +88,7 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
     except (KeyError, TypeError, ValueError, OverflowError) as error:
         raise HistoryError(f"{path}:1: the checks of the run cannot be read: {error!r}") from error
     operations = read_jsonl(path)
-    history = read_history(operations, sessions=claim_in(claims or stated_in(header)) != LINEARIZABLE)
+    history = read_in_parts(operations, sessions=claim_in(claims or stated_in(header)) != LINEARIZABLE)
     events = None
     if operations.has_other_models:
         try:

@@ -8,10 +8,12 @@ number. A key's version for the value None stands for "absent, as it was at firs
 that it makes (its tombstone) is found in ``order/tombstones.py``.
 """
 
+from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain, count
+from typing import Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -173,7 +175,7 @@ def one_key(history: History, key: int, rows: Ints) -> History:
     def renumbered(column: Ints) -> Ints:
         return np.where(column == NONE, NONE, np.searchsorted(versions, column))
 
-    columns = {name: getattr(history, name)[rows] for name in _COLUMNS}
+    columns = {name: getattr(history, name)[rows] for name in COLUMNS}
     columns |= {name: renumbered(columns[name]) for name in ("wrote", "before")}
     columns["key"] = np.zeros(len(rows), np.int64)
     return History(
@@ -211,6 +213,12 @@ def read_history(
         raise HistoryError(f"the history holds an operation of an unknown kind: {error}") from error
 
 
+class _Outcomes(Protocol):
+    call: Ints
+    status: Ints
+    node: Ints
+
+
 class Speakers:
     """Operations as they pass by, with who sent each. Clients are numbered by each process for itself.
 
@@ -221,28 +229,30 @@ class Speakers:
     def __init__(self, operations: Iterable[Operation]) -> None:
         self._operations = operations
         self._numbers: dict[tuple[str, int], int] = {}
-        self._speaker: list[int] = []
-        self._again: list[bool] = []
+        self._speaker = array("i")
+        self._again = bytearray()
 
     def __iter__(self) -> Iterator[Operation]:
         for operation in self._operations:
             who = operation.process, operation.client
             self._speaker.append(self._numbers.setdefault(who, len(self._numbers)))
-            self._again.append(operation.attempts > 1)
+            self._again.append(bool(operation.attempts > 1))
             yield operation
 
-    def sessions(self, history: History) -> Ints:
+    def sessions(self, history: _Outcomes) -> Ints:
         """By row of what was made of these operations."""
-        speaker, again = np.array(self._speaker, np.int64), np.array(self._again, np.bool_)
+        speaker, again = np.asarray(self._speaker), np.frombuffer(self._again, np.bool_)
         order = np.lexsort((history.call, speaker))
         fresh = again[order]
         fresh[1:] |= np.diff(speaker[order]) != 0
         fresh[1:] |= (history.status[order] != STATUS_OK)[:-1]
         lives = np.empty(len(order), np.int64)
-        lives[order] = np.cumsum(fresh)
-        nodes, node = np.unique(history.node, return_inverse=True)
-        result: Ints = lives * len(nodes) + node
-        return result
+        lives[order] = np.cumsum(fresh, dtype=np.uint32)
+        del order  # these columns span the whole run, so few may exist at a time
+        nodes = np.unique(history.node)
+        lives *= len(nodes)
+        lives += np.searchsorted(nodes, history.node)
+        return lives
 
 
 def _read(operations: Iterable[Operation], widen_ns: Mapping[str, int]) -> History:
@@ -289,9 +299,9 @@ def _read(operations: Iterable[Operation], widen_ns: Mapping[str, int]) -> Histo
                 operation.final,
             )
 
-    cells = np.fromiter(chain.from_iterable(rows()), np.int64).reshape(-1, len(_COLUMNS))
+    cells = np.fromiter(chain.from_iterable(rows()), np.int64).reshape(-1, len(COLUMNS))
     history = History(list(tables), refused_matches=np.array(refused_matches, np.int64), refused_cas=refused_cas)
-    for name, column in zip(_COLUMNS, cells.T, strict=True):
+    for name, column in zip(COLUMNS, cells.T, strict=True):
         setattr(history, name, column.astype(getattr(history, name).dtype))
     history.initial = np.array([versions[None] for _, versions in tables.values()], np.int64)
     history.values = [None] * next_version()
@@ -303,6 +313,6 @@ def _read(operations: Iterable[Operation], widen_ns: Mapping[str, int]) -> Histo
 
 
 #: The fields of `History` that have one entry for each operation.
-_COLUMNS = (
+COLUMNS = (
     "id", "client", "node", "key", "kind", "status", "call", "ret", "wrote", "before", "named", "stale", "final",
 )  # fmt: skip

@@ -34,11 +34,11 @@ from swarmproof.judge.claims import (
     why_uncheckable,
 )
 from swarmproof.judge.data.loss_times import with_loss_times
-from swarmproof.judge.history import read_history
 from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import LOST_WORKER, NO_WORKER_LEFT
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.order.linearizability import Limits
+from swarmproof.judge.parts.divided_history import read_in_parts
 from swarmproof.judge.public_check import as_checks
 from swarmproof.judge.verdict import NOT_APPLICABLE, Check, Verdict
 from swarmproof.judge.weighing import apply_rulings
@@ -146,7 +146,7 @@ def check_history(
 def judge_operations(operations: Iterable[Operation], stated: str | None, limits: Limits | None = None) -> Verdict:
     """`check_history` for a caller that knows whether the claim was stated."""
     started = time.monotonic()
-    history = read_history(operations, sessions=stated not in (None, LINEARIZABLE))
+    history = read_in_parts(operations, sessions=stated not in (None, LINEARIZABLE))
     case = Case(history, limits=limits, claim=stated)
     if isinstance(operations, JsonLines):
         if operations.has_other_models:
@@ -167,7 +167,7 @@ def assess_run(case: Case) -> list[Assessment]:
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:
     """Run every check. `of_run`: the results of `assess_run`, when the records behind them are not at hand."""
     of_keys = _run_checks(_OF_KEYS, case)
-    if not needs_final_reads and not case.history.final.any():
+    if not needs_final_reads and not case.outline.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
     by_workload = {}
     for name in case.workloads:

@@ -128,7 +128,7 @@ def _are_new_objects(paths: set[str]) -> bool:
 
 
 def _has_recorded_changes(case: Case) -> bool:
-    history, activity = case.history, case.events.activity
+    history, activity = case.outline, case.events.activity
     changes_keys = (history.kind != GET) & (history.kind != FAILED_CAS) & (history.status == STATUS_OK)
     return bool(changes_keys.any() or (activity.changes & activity.is_ok).any())
 

@@ -56,7 +56,7 @@ def assess(case: Case) -> Assessment | None:
     told = {kind: count for kind, count in by_kind.items() if kind in INFORMATIONAL and count}
     latency = case.latency or LatencyStore()
     (checked, failed, _), (accepted, rejected, unknown) = _outcomes(latency)
-    checked = max(checked, int(np.count_nonzero((case.history.status == STATUS_OK) & ~case.history.final)))
+    checked = max(checked, int(np.count_nonzero((case.outline.status == STATUS_OK) & ~case.outline.final)))
     of_others = accepted + rejected + unknown
     unanswered, waited = _waiting(latency)
     if excused := latency.without_response.total():

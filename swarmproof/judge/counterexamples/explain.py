@@ -5,7 +5,7 @@ from typing import Any
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge import contradictions
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.contradictions import Contradiction
 from swarmproof.judge.counterexamples.excerpts import excerpts_of
 from swarmproof.judge.counterexamples.proof import Proof
@@ -25,6 +25,25 @@ from swarmproof.records.run.faults import FaultRecord
 
 #: Characters of a value in the list of operations.
 MAX_LISTED_CHARS = 200
+
+
+class BestExample:
+    """Chooses among the findings of all parts, so that only one counterexample has to be worked out."""
+
+    def __init__(self) -> None:
+        self._best: tuple[tuple[int, ...], int, Contradiction] | None = None
+
+    def offer(self, part: CasePart, finding: Contradiction, *rank: int) -> None:
+        """The lowest `rank` wins, and then the first key."""
+        rank = *rank, int(part.keys[finding.key])
+        if self._best is None or rank < self._best[0]:
+            self._best = rank, part.number, finding
+
+    def counterexample(self, case: Case) -> dict[str, Any] | None:
+        if self._best is None:
+            return None
+        _, number, finding = self._best
+        return counterexample(case.part(number), finding)
 
 
 def counterexample(case: Case, finding: Contradiction) -> dict[str, Any]:

@@ -1,7 +1,8 @@
 """Where lost writes had been acknowledged, and why they are gone: what the history, the leaders and the faults tell."""
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from math import inf
 from typing import Any, Final
@@ -9,7 +10,7 @@ from typing import Any, Final
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.counterexamples.list_evidence import ListEvidence
 from swarmproof.judge.counterexamples.sentences import node_name
@@ -66,34 +67,56 @@ class Loss:
 
 def losses(case: Case) -> list[Loss]:
     """All lost writes by why they are gone, most first."""
+    numbers = {f"n{node}": node for node in np.unique(case.outline.node).tolist()}
+    counts: Counter[tuple[str, ...]] = Counter()
+    first: dict[tuple[str, ...], tuple[tuple[int, ...], Loss]] = {}
+    for part in case.parts():
+        for row, read, loss in _reasons(part, numbers) if part.lost else ():
+            operation = OP_OF_KIND[part.history.kind[row]]
+            group = operation, loss.why, loss.acknowledged_by, loss.leader_after, loss.missing_on
+            counts[group] += 1
+            rank = *rank_of_loss(part, read), row
+            if group not in first or rank < first[group][0]:
+                first[group] = rank, loss
     found: dict[tuple[str, ...], Loss] = {}
+    for counted, (_, loss) in sorted(first.items(), key=lambda item: item[1][0]):
+        found.setdefault(counted[1:], loss).operations[counted[0]] = counts[counted]
+    return sorted(found.values(), key=lambda loss: -loss.count)
+
+
+def rank_of_loss(part: CasePart, read: int) -> tuple[int, int]:
+    """Order the keys of all parts by the final read that shows their loss, the latest first."""
+    return -int(part.history.call[read]), int(part.rows[read])
+
+
+def _reasons(case: CasePart, numbers: dict[str, int]) -> Iterator[tuple[int, int, Loss]]:
+    """Yield each lost write, the final read that lacks it, and the reason. `numbers` has the nodes by their names."""
     history = case.history
     final = by_key(history.key, np.flatnonzero(history.final & history.is_read))
     # Between two events the answer is the same for all writes of a node.
     events = sorted([leader.at_ns for leader in case.leaders] + [moment_of(fault) for fault in case.faults])
-    told: dict[tuple[int, int, str], Loss] = {}
+    known: dict[tuple[int, int, str], Loss] = {}
     undisturbed = not any(fault.took_effect for fault in case.faults)
     writes = by_key(history.key, np.flatnonzero(history.is_write & (history.status != STATUS_FAIL)))
     reads = by_key(history.key, np.flatnonzero(history.is_read))
-    numbers = {f"n{node}": node for node in np.unique(history.node).tolist()}
     for key, (rows, read) in case.lost.items():
         differ = len(np.unique(history.before[final[key]])) > 1
         evidence = ListEvidence(history, writes[key], reads[key], rows, read)
         emptied = undisturbed and evidence.was_emptied()
         for row in rows.tolist():
-            since = int(history.node[row]), bisect_right(events, int(history.call[row])), node_name(case, row)
-            if since not in told and not differ:
-                told[since] = _loss_of(case, row)
-            loss = Loss(DIVERGED, "", missing_on=node_name(case, read)) if differ else told[since]
+            call_ns = int(history.call[row])
+            period = bisect_left(events, call_ns) + bisect_right(events, call_ns)
+            since = int(history.node[row]), period, node_name(case, row)
+            if since not in known and not differ:
+                known[since] = _loss_of(case, row)
+            loss = Loss(DIVERGED, "", missing_on=node_name(case, read)) if differ else known[since]
             if loss.at_ns is not None and evidence.rules_out(row, loss.at_ns, numbers.get(loss.leader_after, since[0])):
                 loss = Loss("", loss.acknowledged_by)
             if not loss.why and undisturbed and evidence.was_overwritten(row):
                 loss = Loss(OVERWRITTEN, "")
             elif not loss.why and emptied:
                 loss = Loss(EMPTIED, "")
-            known = found.setdefault((loss.why, loss.acknowledged_by, loss.leader_after, loss.missing_on), loss)
-            known.operations[OP_OF_KIND[int(case.history.kind[row])]] += 1
-    return sorted(found.values(), key=lambda loss: -loss.count)
+            yield row, read, loss
 
 
 def _loss_of(case: Case, row: int) -> Loss:

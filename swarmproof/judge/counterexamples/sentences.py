@@ -5,7 +5,7 @@ sentence claims no more than they prove.
 """
 
 from collections import Counter
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -30,6 +30,7 @@ from swarmproof.judge.history import (
     Value,
     as_text,
 )
+from swarmproof.judge.parts.part import Part
 from swarmproof.judge.verdict import lasting
 
 #: Characters of a value in a sentence; of a longer one the end is shown, where lists differ.
@@ -382,21 +383,34 @@ class Wording:
 
     def other_key(self, row: int, value: str | bytes) -> str:
         """A valid value of another key, or one that was written there only later."""
-        for version, other in enumerate(self.history.values):
-            key = int(self.history.version_key[version])
-            if key == self.finding.key or not other or not isinstance(other, type(value)):
-                continue
-            if not value.startswith(other):  # type: ignore[arg-type]
-                continue
-            writers = self.history.wrote == version
-            # What a read of an appended key returns begins with the token that was appended first.
-            if not writers.any() or (other != value and not (self.history.kind[writers] == APPEND).any()):
-                continue
-            where, first_ns = self.history.keys[key], int(self.history.call[writers].min())
-            if first_ns > self.returned(row):
-                return (
-                    f"a value that had not been written yet (to key {where} only at {self.at(first_ns)}): "
-                    "left from an earlier run?"
-                )
-            return f"which no client wrote to that key; it was written to key {where}: a reply for another key"
-        return ""
+        found = (_first_source(part, value, self.key) for part in self.case.divided.parts)
+        if not (source := min(filter(None, found), default=None)):
+            return ""
+        if source.written_ns > self.returned(row):
+            return (
+                f"a value that had not been written yet (to key {source.key} only at {self.at(source.written_ns)}): "
+                "left from an earlier run?"
+            )
+        return f"which no client wrote to that key; it was written to key {source.key}: a reply for another key"
+
+
+class _Source(NamedTuple):
+    first_row: int
+    key: str
+    written_ns: int
+
+
+def _first_source(part: Part, value: str | bytes, read_key: str) -> _Source | None:
+    """Find a key other than `read_key` to which `value` was written."""
+    history = part.history
+    for version, other in enumerate(history.values):
+        if not other or not isinstance(other, type(value)) or not value.startswith(other):  # type: ignore[arg-type]
+            continue
+        if (key := history.keys[history.version_key[version]]) == read_key:
+            continue
+        writers = history.wrote == version
+        # What a read of an appended key returns begins with the token that was appended first.
+        if writers.any() and (other == value or (history.kind[writers] == APPEND).any()):
+            first_row = part.rows[np.argmax(writers | (history.before == version))]
+            return _Source(int(first_row), key, int(history.call[writers].min()))
+    return None

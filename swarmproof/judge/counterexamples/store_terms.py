@@ -75,20 +75,27 @@ def explain_losses(case: Case, losses: list[Loss]) -> dict[str, str] | None:
 
 def explain_stale_reads(case: Case) -> dict[str, str] | None:
     """Which nodes gave them; None when nobody knows, or nothing can be done about it."""
-    stale = case.stale
-    nodes = Counter(node for node in case.history.node[stale.read].tolist() if node != NONE)
-    if not nodes or case.node_names or STALE not in _advice(case):
+    if case.node_names or STALE not in _advice(case):
         return None
-    number, oldest = len(stale), lasting(int(stale.age_ns.max()))
+    nodes: set[int] = set()
+    number, oldest_ns, lacked, are_all_lost = 0, 0, 0, True
+    for part in case.parts():
+        stale = part.stale
+        nodes |= set(part.history.node[stale.read].tolist()) - {NONE}
+        number += len(stale)
+        oldest_ns = int(stale.age_ns.max(initial=oldest_ns))
+        lacked += len(np.unique(stale.newer))
+        lost = [row for rows, _ in part.lost.values() for row in rows.tolist()]
+        are_all_lost &= bool(np.isin(stale.newer, lost).all())
+    if not nodes:
+        return None
     word = _words(case).get("get", "read")
-    names = _listed([f"n{node}" for node, _ in sorted(nodes.items())])
-    lacked = np.unique(stale.newer)
+    names = _listed([f"n{node}" for node in sorted(nodes)])
     sentence = (
         f"{plural(number, word)} {'were' if number > 1 else 'was'} stale: {names} answered without "
-        f"{plural(len(lacked), 'write')} that had been acknowledged up to {oldest} before."
+        f"{plural(lacked, 'write')} that had been acknowledged up to {lasting(oldest_ns)} before."
     )
-    lost = [row for rows, _ in case.lost.values() for row in rows.tolist()]
-    if np.isin(lacked, lost).all():  # no way of reading brings these back
+    if are_all_lost:  # no way of reading brings these back
         return {"sentence": sentence}
     return _with_advice(case, sentence, STALE)
 
@@ -109,7 +116,7 @@ def explain_behind_application(case: Case, sentence: str) -> dict[str, str] | No
     for target in case.info.targets:
         leaders = [leader for leader in case.all_leaders if leader.cluster == target.name]
         facts = RunInfo(targets=[target], start_ns=case.start_ns).to_json()
-        if explanation := explain_gone(Case(case.history, faults=case.faults, leaders=leaders, facts=facts), sentence):
+        if explanation := explain_gone(Case(case.divided, faults=case.faults, leaders=leaders, facts=facts), sentence):
             found.append(explanation)
     return found[0] if len(found) == 1 else None
 
@@ -118,7 +125,7 @@ def explain_crash(case: Case, period: FaultPeriod, sentence: str) -> dict[str, s
     """Name the setting that a store lacked when this fault hit it, for writes that an application lost then."""
     victims = {name for fault in case.faults if FaultPeriod.of(fault) == period for name in fault.members}
     stores = [target for target in case.info.targets if any(member.name in victims for member in target.members)]
-    of_stores = Case(case.history, faults=case.faults, facts=RunInfo(targets=stores).to_json())
+    of_stores = Case(case.divided, faults=case.faults, facts=RunInfo(targets=stores).to_json())
     explanation = _with_advice(of_stores, sentence, *_SURVIVED_AS.get(period.kind, ()), what="loss in a crash")
     return explanation if "next_step" in explanation else None
 

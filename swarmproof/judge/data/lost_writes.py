@@ -30,7 +30,7 @@ from swarmproof.judge.history import (
     one_key,
 )
 from swarmproof.judge.order.lineage import Lineage, trace
-from swarmproof.judge.order.linearizability import Limits, check
+from swarmproof.judge.order.linearizability import Effort, Limits, check
 
 _FIRST = np.iinfo(np.int64).min
 _LAST = np.iinfo(np.int64).max
@@ -171,14 +171,16 @@ def _begins(history: History, row: int, value: Value) -> bool:
     return as_bytes(value).startswith(as_bytes(written))
 
 
-def keys_without_order(history: History, keys: Collection[int], limits: Limits) -> list[int]:
+def keys_without_order(
+    history: History, keys: Collection[int], limits: Limits, effort: Effort | None = None
+) -> list[int]:
     """Those of `keys` whose writes and final reads cannot be put in order, or not within the limits of the search."""
     others = (history.is_read | history.is_untold) & ~history.final
     left_out = others | ~np.isin(history.key, list(keys))
     alone = replace(
         history, status=np.where(left_out, STATUS_FAIL, history.status), refused_matches=history.refused_matches[:0]
     )
-    result = check(alone, limits)
+    result = check(alone, limits, effort)
     return sorted(set(result.findings) | set(result.unknown))
 
 

@@ -13,15 +13,19 @@ from swarmproof.judge.data.unwritten_values import reachable_ends
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.history import APPEND, DELETE, NEVER, NONE, PUT, STATUS_FAIL, STATUS_OK, History, Ints, as_bytes
 from swarmproof.judge.models.answers import by_key
+from swarmproof.judge.parts.divided_history import DividedHistory
 from swarmproof.records.histories.operations import FAIL, OK
 from swarmproof.records.workloads import KEYS
 
 
-def older_data(history: History, events: Mapping[str, Sequence[Event]], marks: Collection[str]) -> dict[str, list[str]]:
+def older_data(
+    history: DividedHistory, events: Mapping[str, Sequence[Event]], marks: Collection[str]
+) -> dict[str, list[str]]:
     """Return these names by workload; none without `marks`."""
     if not (prefixes := tuple(f"{mark}/" for mark in marks)):
         return {}
-    found = {KEYS: _keys(history, [key for key, name in enumerate(history.keys) if not name.startswith(prefixes)])}
+    keys = sorted(part.keys[key] for part in history.parts for key in _keys(part.history, prefixes))
+    found = {KEYS: [history.outline.keys[key] for key in keys]}
     for workload, (write, test) in _TESTS.items():
         unmarked = [event for event in events.get(workload, ()) if not str(event.key).startswith(prefixes)]
         for name, of_name in by_key(unmarked).items():
@@ -32,7 +36,8 @@ def older_data(history: History, events: Mapping[str, Sequence[Event]], marks: C
     return found
 
 
-def _keys(history: History, unmarked: list[int]) -> list[str]:
+def _keys(history: History, prefixes: tuple[str, ...]) -> list[int]:
+    unmarked = [key for key, name in enumerate(history.keys) if not name.startswith(prefixes)]
     if not unmarked:
         return []
     rows = history.rows_of_keys()
@@ -41,9 +46,7 @@ def _keys(history: History, unmarked: list[int]) -> list[str]:
     for row in np.flatnonzero(history.is_untold).tolist():
         replies[row] = history.refused_cas[row][0] is None  # it shows that the key was not absent
     return [
-        history.keys[key]
-        for key in unmarked
-        if _has_older_data(history, rows[key][writes[rows[key]]], rows[key][replies[rows[key]]])
+        key for key in unmarked if _has_older_data(history, rows[key][writes[rows[key]]], rows[key][replies[rows[key]]])
     ]
 
 

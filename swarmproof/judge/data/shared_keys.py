@@ -9,7 +9,8 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.history import STATUS_FAIL, History
+from swarmproof.judge.history import STATUS_FAIL
+from swarmproof.judge.parts.outline import Outline
 from swarmproof.judge.run_events import RunEvents
 from swarmproof.judge.transactions import columns
 from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION
@@ -38,12 +39,14 @@ class _Use(NamedTuple):
     written: set[Any]
 
 
-def shared_keys(history: History, events: RunEvents) -> dict[str, SharedKeys]:
+def shared_keys(history: Outline, events: RunEvents) -> dict[str, SharedKeys]:
     """Return them by workload; a workload without any is left out."""
     if len(_NAMED.intersection(events.workloads)) + bool(len(history)) < 2:
         return {}
     uses = {name: _use_in(name, of_name) for name, of_name in events.others.items() if name in _NAMED}
-    uses[KEYS] = _use_of(history.keys, history.key[history.is_write & (history.status != STATUS_FAIL)])
+    uses[KEYS] = _use_of(
+        history.keys, np.flatnonzero(history.has_key(history.is_write & (history.status != STATUS_FAIL)))
+    )
     if isinstance(lists := events.packed, columns.Transactions):
         may_count = lists.moments.status[lists.appends.transaction] != columns.STATUS_FAIL
         uses[events.packed_workload] = _use_of(lists.keys, lists.appends.key[may_count])

@@ -171,4 +171,5 @@ def _find_roots(lineage: Lineage) -> None:
         if lineage.live[version] and row != NONE:
             rows = (row, other) if other not in (NONE, row) else (row,)
             lineage.report(int(lineage.version_key[version]), CYCLE, rows)
+    ancestor[climbing], depth[climbing] = climbing, 0  # where they stopped depends on the size of the history
     lineage.root, lineage.depth = ancestor, depth

@@ -36,6 +36,14 @@ class Limits:
 
 
 @dataclass(slots=True)
+class Effort:
+    """What the general search has used of the totals in `Limits`."""
+
+    steps: int = 0
+    time_s: float = 0.0
+
+
+@dataclass(slots=True)
 class Linearizability:
     """The answer per key: ``findings`` (not linearizable, with the rows that show it), ``unknown`` (with the
     reason); every other key is linearizable. ``by_version`` keys are so in the order that replies told, ``searched``
@@ -49,8 +57,8 @@ class Linearizability:
     operations: int = 0
 
 
-def check(history: History, limits: Limits | None = None) -> Linearizability:
-    """Decide every key of a history."""
+def check(history: History, limits: Limits | None = None, effort: Effort | None = None) -> Linearizability:
+    """Decide every key of a history. The parts of one history share an `effort`."""
     limits = limits or Limits()
     lineage = trace(history)
     result = Linearizability(lineage)
@@ -72,7 +80,7 @@ def check(history: History, limits: Limits | None = None) -> Linearizability:
             contradictions[key] = finding
             to_search.discard(key)
     result.findings = {key: finding for key, finding in contradictions.items() if key not in to_search}
-    _search_keys(history, sorted(to_search), limits, result)
+    _search_keys(history, sorted(to_search), limits, effort or Effort(), result)
     return result
 
 
@@ -122,12 +130,12 @@ def _zone_findings(history: History, lineage: Lineage, excluded: Bools) -> list[
     ]
 
 
-def _search_keys(history: History, keys: list[int], limits: Limits, result: Linearizability) -> None:
+def _search_keys(history: History, keys: list[int], limits: Limits, effort: Effort, result: Linearizability) -> None:
     if not keys:
         return
     rows_of_key = history.rows_of_keys()
-    deadline = None if limits.total_time_s is None else time.monotonic() + limits.total_time_s
-    steps_left = limits.total_steps
+    started = time.monotonic() - effort.time_s
+    deadline = None if limits.total_time_s is None else started + limits.total_time_s
     for key in sorted(keys, key=lambda key: len(rows_of_key[key])):
         rows = rows_of_key[key]
         steps = steps_of(history, rows)
@@ -138,15 +146,16 @@ def _search_keys(history: History, keys: list[int], limits: Limits, result: Line
         result.searched.append(key)
         found = search(
             steps,
-            max_steps=min(limits.key_steps, steps_left),
+            max_steps=min(limits.key_steps, limits.total_steps - effort.steps),
             memory_bytes=limits.key_memory_bytes,
             time_s=_least(limits.key_time_s, None if deadline is None else deadline - time.monotonic()),
         )
-        steps_left -= found.steps
+        effort.steps += found.steps
         if found.answer == NOT_LINEARIZABLE:
             result.findings[key] = Contradiction(key, NO_ORDER, tuple(step.row for step in steps))
         elif found.answer != LINEARIZABLE:
             result.unknown[key] = f"{found.reason} ({len(steps)} operations with ambiguous replies)"
+    effort.time_s = time.monotonic() - started
 
 
 def _least(*limits_s: float | None) -> float | None:

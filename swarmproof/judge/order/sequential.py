@@ -143,15 +143,16 @@ class _Layout:
         together = np.stack((session[order], key[order]))
         call, ret = self.call[order], self.ret[order]
         found: list[tuple[Ints, Ints]] = []
-        distance, most = 0, 1
-        while distance < most and distance + 1 < len(order):
+        key = key[order]
+        distance, most = 0, np.ones(key.max(initial=0) + 1, np.int64)  # by key, so that no key affects another
+        while distance < most.max() and distance + 1 < len(order):
             distance += 1
             same = (together[:, distance:] == together[:, :-distance]).all(axis=0)
+            same &= distance <= most[key[distance:]]
             at_once = same & (ret[:-distance] >= call[distance:])
             one_after_the_other = np.flatnonzero(same & ~at_once)
             found.append((order[one_after_the_other], order[one_after_the_other + distance]))
-            if at_once.any():  # others may lie between them
-                most = min(2 * distance + 3, 2 * _MOST_AT_ONCE)
+            most[key[distance:][at_once]] = min(2 * distance + 3, 2 * _MOST_AT_ONCE)  # others may lie between them
         if not found:
             return order[:0], order[:0]
         return np.concatenate([pair[0] for pair in found]), np.concatenate([pair[1] for pair in found])

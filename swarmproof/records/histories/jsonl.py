@@ -107,7 +107,7 @@ def read_jsonl(path: Path | str) -> JsonLines:
 
 
 def _read_lines(path: Path, source: JsonLines) -> Iterator[Operation]:
-    seen: set[int] = set()
+    seen: dict[int, int] = {}  # a bit for each id, in blocks: a set of ten million would take 600 MB
     texts = TypedTexts()
     with opened(path, opened_as_utf8) as file:
         lines = JsonMaps(file)
@@ -120,9 +120,10 @@ def _read_lines(path: Path, source: JsonLines) -> Iterator[Operation]:
                     for name in ("value", "expect", "out"):
                         if name in line and (type(value := line[name]) is not str or LIKE_JSON.match(value)):
                             texts.text(value, operation.key)
-                if operation.id in seen:
+                block, bit = operation.id >> 8, 1 << (operation.id & 0xFF)
+                if (bits := seen.get(block, 0)) & bit:
                     raise ValueError(f"id {operation.id} was used before")
-                seen.add(operation.id)
+                seen[block] = bits | bit
                 yield operation
         except (ValueError, TypeError) as error:
             raise HistoryError(f"{path}{lines.place}: {error}") from error

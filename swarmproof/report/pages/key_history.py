@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.judge.history import NEVER, NONE, History, Value, read_history
+from swarmproof.judge.history import NEVER, NONE, History, Value, by_key, read_history
 from swarmproof.judge.order.lineage import Lineage
 from swarmproof.judge.order.linearizability import Limits, check
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
@@ -84,8 +84,8 @@ def zones_of(contents: Contents, operations: list[Operation], blamed: set[tuple[
     lineage = check(history, _LIMITS).lineage
     rows, roots = _placed(history, lineage)
     found: list[Zone] = []
-    for root in np.unique(roots).tolist():
-        members = rows[roots == root]
+    for root, places in by_key(roots, np.arange(len(rows))).items():
+        members = rows[places]
         first_ns = int(history.ret[members].min())
         last_ns = int(history.call[members].max())
         at_first = root in history.initial

@@ -225,7 +225,7 @@ def _due_ns(fault: FaultRecord) -> int:
 
 
 def _successes_before(case: Case, at_ns: int) -> int:
-    history = case.history
+    history = case.outline
     since = at_ns - LOAD_BEFORE_S * NS_PER_S
     kv = int(np.count_nonzero((history.status == 0) & (history.ret >= since) & (history.ret <= at_ns)))
     written = case.events.ledger_acknowledgements
@@ -255,7 +255,7 @@ def _successes_of_slow_users(case: Case, at_ns: int) -> int:
 
 def _pause_before_ms(case: Case, fault: FaultRecord) -> int:
     """The age of the newest acknowledged write at the fault, if the users pause that long anyway; otherwise 0."""
-    history, done = case.history, case.events.activity
+    history, done = case.outline, case.events.activity
     times = np.sort(np.concatenate([history.ret[history.is_acknowledged_write], done.ret[done.changes & done.is_ok]]))
     earlier = times[times <= fault.requested_ns]
     failures = np.sort(np.concatenate([history.call[history.status != 0], done.call[~done.is_ok]]))
@@ -282,12 +282,11 @@ def _usual_pause_ns(case: Case, times: Ints, failures: Ints | None = None) -> in
 
 def _writes_at_risk(case: Case, fault: FaultRecord, within_ms: int) -> tuple[int, int]:
     """Writes acknowledged just before a kill, and how many of their keys were read afterwards."""
-    history = case.history
+    history = case.outline
     moment = moment_of(fault)
     since = _due_ns(fault) - within_ms * 1_000_000
     rows = np.flatnonzero(history.is_acknowledged_write & (history.ret >= since) & (history.ret <= moment))
-    reads = np.flatnonzero(history.is_read & (history.call > moment))
-    read_back = np.isin(history.key[rows], history.key[reads])
+    read_back = history.has_key(history.is_read & (history.call > moment))[history.key[rows]]
     done = case.events.activity  # in the other workloads, one read may show everything
     changes = int(np.count_nonzero(done.changes & done.is_ok & (done.ret >= since) & (done.ret <= moment)))
     is_read_back = bool((done.reads & done.is_ok & (done.call > moment)).any())

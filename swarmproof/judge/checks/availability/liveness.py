@@ -310,7 +310,7 @@ def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
 
 def recorded_types(case: Case) -> set[str]:
     """Return the request types whose operations are recorded one by one."""
-    return {*case.events.workloads, *([] if case.history.final.all() else [WITH_HISTORY])}
+    return {*case.events.workloads, *([] if case.outline.final.all() else [WITH_HISTORY])}
 
 
 def _worst(outages: Sequence[Outage]) -> Outage:
@@ -453,7 +453,7 @@ def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, boun
 
 def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
     """Return the call, the return and the success of the users' writes in all workloads."""
-    history, activity = case.history, case.events.activity
+    history, activity = case.outline, case.events.activity
     writes, others = history.is_write, activity.changes
     if case.latency is not None and case.latency.operations():
         others = others & (activity.call <= (case.latency.end_ns or np.inf))  # draining a queue is no user's write

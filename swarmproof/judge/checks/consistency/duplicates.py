@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.judge.assessment import Assessment, WriteCounts
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.contradictions import (
     ABORTED,
     APPLIED_TWICE,
@@ -20,7 +20,7 @@ from swarmproof.judge.contradictions import (
     SPLIT_BRAIN,
     Contradiction,
 )
-from swarmproof.judge.counterexamples.explain import counterexample
+from swarmproof.judge.counterexamples.explain import BestExample
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import APPEND, CAS, STATUS_FAIL, History, Ints
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, plural
@@ -29,21 +29,29 @@ NAME = "duplicates"
 
 
 def assess(case: Case) -> Assessment:
-    history = case.history
+    history = case.outline
     writes = history.is_write & (history.status != STATUS_FAIL)
     appends = int(np.count_nonzero(writes & (history.kind == APPEND)))
     swaps = int(np.count_nonzero(writes & (history.kind == CAS)))
     if not appends and not swaps:
         return Assessment.not_applicable(NAME, "no append or cas in this run: duplicates cannot be detected")
-    examined = case.examined(writes & np.isin(history.kind, (APPEND, CAS)), "appends and cas")
+    examined = case.examined(writes & ((history.kind == APPEND) | (history.kind == CAS)), "appends and cas")
     answer = partial(Assessment, NAME, examined=examined)
-    findings, twice = case.linearizability.lineage.findings, dict(_applied_twice(case))
+    twice: list[int] = []  # the number of repeated writes, for each key that has some
+    branched, example = 0, BestExample()
+    for part in case.parts():
+        findings = part.linearizability.lineage.findings
+        branched += sum(found.kind == SPLIT_BRAIN for found in findings.values())
+        for found, repeated in _applied_twice(part):
+            twice.append(repeated)
+            was_hidden = found is not findings[found.key]
+            example.offer(part, found, was_hidden, found.kind == CYCLE)
     evidence: dict[str, Any] = {
         "appends": appends,
         "cas": swaps,
         "applied_twice": len(twice),
-        "duplicated_writes": sum(twice.values()),
-        "branched": sum(finding.kind == SPLIT_BRAIN for finding in findings.values()),
+        "duplicated_writes": sum(twice),
+        "branched": branched,
     }
     if twice:
         reason = f"a request was applied twice on {plural(len(twice), 'key')}"
@@ -51,8 +59,8 @@ def assess(case: Case) -> Assessment:
         return answer(
             [finding],
             evidence,
-            counterexample(case, next(iter(twice))),
-            writes=WriteCounts(duplicated=sum(twice.values())),
+            example.counterexample(case),
+            writes=WriteCounts(duplicated=sum(twice)),
         )
     if not history.is_read.any():
         return answer([Finding.of(NAME, UNKNOWN, "nothing was read, so duplicates could not be detected")], evidence)
@@ -60,9 +68,9 @@ def assess(case: Case) -> Assessment:
     return answer([finding], evidence)
 
 
-def _applied_twice(case: Case) -> Iterator[tuple[Contradiction, int]]:
+def _applied_twice(part: CasePart) -> Iterator[tuple[Contradiction, int]]:
     """Yield one finding for each key, with the number of its repeated writes. Another finding may have hidden them."""
-    history, lineage = case.history, case.linearizability.lineage
+    history, lineage = part.history, part.linearizability.lineage
     known = [found for found in lineage.findings.values() if found.kind in (APPLIED_TWICE, CYCLE)]
     others = [found for found in lineage.findings.values() if found.kind in (ABORTED, DISAGREEING, PHANTOM)]
     rows_of_key = history.rows_of_keys() if known or others else []

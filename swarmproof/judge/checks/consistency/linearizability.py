@@ -3,7 +3,7 @@
 How an order is found stands in `swarmproof.judge.order`.
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
@@ -11,12 +11,12 @@ import numpy as np
 from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import Case, CasePart
 from swarmproof.judge.contradictions import ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN
-from swarmproof.judge.counterexamples.explain import counterexample
+from swarmproof.judge.counterexamples.explain import BestExample
 from swarmproof.judge.counterexamples.store_terms import explain_stale_reads
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK
+from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, STATUS_OK, History
 from swarmproof.judge.order.linearizability import Linearizability
 from swarmproof.judge.order.sequential import Sequential
 from swarmproof.judge.transactions.contention import Touched, contended
@@ -30,6 +30,21 @@ _KEYS_NAMED = 3
 _TELLING = frozenset({ABORTED, APPLIED_TWICE, CYCLE, REFUSED_MATCH, SPLIT_BRAIN})
 
 
+@dataclass
+class SearchResults:
+    """The results of all parts under one consistency model. Keys are numbered as in the outline."""
+
+    #: The kind of each key's finding, and the reason why a key is undecided.
+    invalid: dict[int, str] = field(default_factory=dict)
+    unknown: dict[int, str] = field(default_factory=dict)
+    operations: int = 0
+
+    def add(self, part: CasePart, result: Linearizability | Sequential) -> None:
+        self.invalid |= {int(part.keys[key]): finding.kind for key, finding in result.findings.items()}
+        self.unknown |= {int(part.keys[key]): reason for key, reason in result.unknown.items()}
+        self.operations += part.linearizability.operations
+
+
 def stale_words(reads: int, oldest_ns: int) -> str:
     """`14 reads were stale, by up to 3.21 s`."""
     if reads == 1:
@@ -38,59 +53,69 @@ def stale_words(reads: int, oldest_ns: int) -> str:
 
 
 def assess(case: Case) -> Assessment:
-    if not len(case.history):
+    if not len(case.outline):
         if case.expects_history():
             finding = Finding.of(NAME, UNKNOWN, "the store was loaded but the history is empty", SEE_REQUESTS)
             return Assessment(NAME, [finding])
         return Assessment.not_applicable(NAME, "no key-value operations in this run")
-    skipped = int(case.history.stale.sum())
+    skipped = int(case.outline.stale.sum())
     left_out = [f"the order of {plural(skipped, 'read')} that asked for possibly stale data"] if skipped else []
-    if undecided := len(case.linearizability.unknown):
+    found = _answer(case)
+    if undecided := len(found.unknown_keys):
         left_out.append(f"linearizability of {plural(undecided, 'key')}: the search was inconclusive")
     if _lacks_contention(case):
         left_out.append("the atomicity of cas and append: no two writes to a key overlapped")
-    examined = case.examined((case.history.status == STATUS_OK) & ~case.history.stale)
-    return replace(_answer(case), examined=examined, not_checked=tuple(left_out))
+    examined = case.examined((case.outline.status == STATUS_OK) & ~case.outline.stale)
+    return replace(found, examined=examined, not_checked=tuple(left_out))
 
 
 def _lacks_contention(case: Case) -> bool:
     """Operations in sequence still show stale reads and lost writes, but not a read-modify-write that is not atomic."""
-    history = case.history
-    done = history.status == STATUS_OK
-    if not (done & np.isin(history.kind, (APPEND, CAS))).any():
+    outline = case.outline
+    if not ((outline.status == STATUS_OK) & ((outline.kind == APPEND) | (outline.kind == CAS))).any():
         return False
+    return not any(_has_contention(part.history) for part in case.divided.parts)
+
+
+def _has_contention(history: History) -> bool:
     rows = np.flatnonzero(history.is_write | (history.kind == FAILED_CAS))
     writes = Touched(np.column_stack([rows, history.key[rows]]))
-    return not contended(history.call, history.ret, done, writes, Touched([]))
+    return contended(history.call, history.ret, history.status == STATUS_OK, writes, Touched([])) > 0
 
 
 def _answer(case: Case) -> Assessment:
-    result = case.linearizability
-    extent = f"{plural(result.operations, 'operation')} on {plural(len(case.history.keys), 'key')}"
+    result, example = SearchResults(), BestExample()
+    by_version = searched = stale = oldest_ns = 0
+    for part in case.parts():
+        result.add(part, part.linearizability)
+        by_version += len(part.linearizability.by_version)
+        searched += len(part.linearizability.searched)
+        stale += len(part.stale)
+        oldest_ns = int(part.stale.age_ns.max(initial=oldest_ns))
+        for finding in part.linearizability.findings.values():
+            example.offer(part, finding, finding.kind not in _TELLING, len(finding.rows))
+    extent = f"{plural(result.operations, 'operation')} on {plural(len(case.outline.keys), 'key')}"
     found = assess_search(case, NAME, result, "linearizable", extent)
-    methods = {"keys_by_version": len(result.by_version), "keys_searched": len(result.searched)}
+    methods = {"keys_by_version": by_version, "keys_searched": searched}
     found.evidence = {"operations": result.operations} | found.evidence | methods
     if case.clock_errors_ns:
         found.evidence["widened_by_s"] = round(max(case.clock_errors_ns.values()) / NS_PER_S, 6)
-    if findings := result.findings.values():
-        simplest = min(findings, key=lambda finding: (finding.kind not in _TELLING, len(finding.rows), finding.key))
-        found.counterexample = counterexample(case, simplest)
-    if findings and len(case.stale):
-        oldest_ns = int(case.stale.age_ns.max())
-        found.evidence |= {"stale_reads": len(case.stale), "oldest_stale_read_s": oldest_ns / NS_PER_S}
-        found.brief = stale_words(len(case.stale), oldest_ns)
+    found.counterexample = example.counterexample(case)
+    if stale:
+        found.evidence |= {"stale_reads": stale, "oldest_stale_read_s": oldest_ns / NS_PER_S}
+        found.brief = stale_words(stale, oldest_ns)
         found = found.reworded(f"{found.reason}: {found.brief}").with_explanation(explain_stale_reads(case))
     return found
 
 
-def assess_search(case: Case, name: str, result: Linearizability | Sequential, model: str, if_valid: str) -> Assessment:
+def assess_search(case: Case, name: str, result: SearchResults, model: str, if_valid: str) -> Assessment:
     """Return the verdict on the search for an order of each key under a consistency model."""
-    keys = case.history.keys
-    invalid, unknown = (tuple(keys[key] for key in sorted(found)) for found in (result.findings, result.unknown))
+    keys = case.outline.keys
+    invalid, unknown = (tuple(keys[key] for key in sorted(found)) for found in (result.invalid, result.unknown))
     evidence: dict[str, Any] = {"keys": len(keys), "invalid_keys": len(invalid), "unknown_keys": len(unknown)}
     finding = Finding.of(name, VALID, f"{model}: {if_valid}")
     if invalid:
-        evidence["kinds"] = sorted({found.kind for found in result.findings.values()})
+        evidence["kinds"] = sorted(set(result.invalid.values()))
         named = ", ".join(invalid[:_KEYS_NAMED]) + (", …" if len(invalid) > _KEYS_NAMED else "")
         finding = Finding.of(name, INVALID, f"{share(len(invalid), len(keys), 'key')} not {model} ({named})")
     elif unknown:
@@ -98,6 +123,6 @@ def assess_search(case: Case, name: str, result: Linearizability | Sequential, m
         finding = Finding.of(
             name, UNKNOWN, f"{len(unknown)} of {plural(len(keys), 'key')} could not be decided; {first}"
         )
-    elif not case.linearizability.operations:
+    elif not result.operations:
         finding = Finding.of(name, UNKNOWN, "no key-value operation was answered", SEE_REQUESTS)
     return Assessment(name, [finding], evidence, invalid_keys=invalid, unknown_keys=unknown)
