@@ -11,6 +11,8 @@ from swarmproof.core.registry import PluginError, Registry, check_items, check_r
 
 #: The default workload, operations on single keys. It has a file format of its own.
 KEYS: Final = "keys"
+#: The measured memory for checking one operation of most workloads, without the text of its values.
+OPERATION_BYTES: Final = 500
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,6 +38,8 @@ class WorkloadSpec:
     plans: Path | None = None
     #: Whether locustfiles declare it, like a Ledger, instead of `--workload`. It then does its own final reads.
     declared: bool = False
+    #: The memory that the checker needs for each operation. A run warns early if its history will not fit.
+    operation_bytes: int = OPERATION_BYTES
 
     def __post_init__(self) -> None:
         if not self.claims or any(not checks or isinstance(checks, str) for checks in self.claims.values()):
@@ -51,8 +55,9 @@ def _checked(name: str, spec: object) -> object:
     check_references(spec, "tasks", "checker", "pack")
     check_items(spec, "reads", str)
     check_items(spec, "consumes", str)
-    if not isinstance(spec.rank, int):
-        raise PluginError("`rank` must be an integer")
+    for field in ("rank", "operation_bytes"):
+        if not isinstance(getattr(spec, field), int):
+            raise PluginError(f"`{field}` must be an integer")
     return replace(spec, plans=spec.plans and Path(spec.plans))
 
 

@@ -266,3 +266,18 @@ def test_a_remote_worker_delivers_its_backlog_over_a_slow_link(start, tmp_path) 
     assert (worker.wait(), lost_in(run)) == (0, 0), master.log()
     assert not run.read_json("run.json")["load"].get("lost_workers")
     assert (run.events_dir / "backlog").stat().st_size == 40 << 20
+
+
+@EXTENDED
+@pytest.mark.parametrize("command", [(*RUN, "--workers", "1"), HEADLESS], ids=["workers", "locust"])
+def test_a_history_that_will_not_fit_into_memory_is_announced_once(start, tmp_path, command) -> None:
+    script = """
+from swarmproof.load.fleet.monitoring import memory_forecast
+memory_forecast.LOOK_EVERY_S, memory_forecast.available_bytes = 0.5, lambda: 10**8
+"""
+    process = start(*command, "-t", "1000h", script=script)
+    run = wait_for_load(tmp_path)
+    process.wait_for_log("GB of memory", WITHIN_S)
+    process.signal(signal.SIGINT)
+    assert (process.wait(WITHIN_S), lost_in(run)) == (0, 0), process.log()
+    assert process.log().count("GB of memory") == 1

@@ -19,11 +19,10 @@ from swarmproof.judge.parts.part import Part, join, split
 from swarmproof.judge.parts.spool import Spool
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.operations import Operation
+from swarmproof.records.workloads import OPERATION_BYTES
 
 #: The memory for one batch or part, which a single key may exceed. Larger parts are no faster.
 PART_BYTES: Final = 64_000_000
-#: The measured memory for checking one operation, without the text of its values.
-OPERATION_BYTES: Final = 500
 
 
 @dataclass(frozen=True)

@@ -29,6 +29,7 @@ from swarmproof.load.fleet.load_control import busy_poll
 from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
 from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
+from swarmproof.load.fleet.monitoring.memory_forecast import MemoryWatch
 from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
 from swarmproof.load.fleet.processes.master import Commander
 from swarmproof.load.fleet.processes.worker import Worker
@@ -95,6 +96,7 @@ def _on_init(environment: Any, **_: Any) -> None:
     WorkerStop(environment)
     name_limit.NameLimit(environment)
     if isinstance(extension, Commander):
+        MemoryWatch(environment)
         extend_html_report(extension.html_sections)
         if environment.web_ui:
             _extend_web_ui(extension)

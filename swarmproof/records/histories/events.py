@@ -153,6 +153,17 @@ def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
     return {model: sorted(about) for model, about in names.items()}
 
 
+def invoked_workloads(path: Path) -> Iterator[tuple[str, int]]:
+    """Yield the workload of each event in one file, with the number of bytes read so far. Errors: HistoryError."""
+    of_subject: dict[int, str] = {}
+    with read_stream(path, MAGIC, FORMAT_VERSION) as (_, records):
+        for record in records:
+            if record[0] == _SUBJECT:
+                of_subject[record[1]] = record[2]
+            elif record[0] in (INVOKE, _SHORT_INVOKE):
+                yield str(record[3] if record[0] == INVOKE else of_subject[record[3]]), records.tell()
+
+
 def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
     """One loop without calls of its own, because it runs millions of times."""
     in_flight: dict[int, tuple[Any, ...]] = {}

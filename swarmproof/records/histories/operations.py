@@ -167,6 +167,12 @@ def user_operations(source: RunDirectory | Path) -> Iterator[Operation]:
     return (one for one in read_operations(source) if one.key not in probed or one.process not in OURS)
 
 
+def invoked_keys(path: Path) -> Iterator[tuple[str, int]]:
+    """Yield the key of each operation in one file, with the number of bytes read so far. Errors: HistoryError."""
+    with read_stream(path, MAGIC, FORMAT_VERSION) as (_, records):
+        yield from ((str(record[4]), records.tell()) for record in records if record[0] == INVOKE)
+
+
 def _read_file(source: RunDirectory | Path, path: Path, first_id: int) -> Iterator[Operation]:
     open_operations: dict[int, Operation] = {}
     with salvaging(source, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import BinaryIO
 
 import msgpack
 
@@ -54,7 +54,7 @@ def opened(path: Path, opening: Callable[[Path], BinaryIO] | None = None) -> Bin
 
 
 @contextmanager
-def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, Iterator[Any]]]:
+def read_stream(path: Path, magic: str, version: int) -> Iterator[tuple[str, msgpack.Unpacker]]:
     """The process and its records. Errors in decoding them become a HistoryError with the offset."""
     with opened(path) as file:
         records = msgpack.Unpacker(file, raw=False, strict_map_key=False, max_buffer_size=1 << 26)

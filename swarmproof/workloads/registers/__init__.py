@@ -11,4 +11,5 @@ WORKLOAD: Final = WorkloadSpec(
     checker=f"{__name__}.checker:RegistersChecker",
     claims={**ISOLATED, **DURABLE},
     rank=30,
+    operation_bytes=2_700,
 )

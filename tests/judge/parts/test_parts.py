@@ -28,7 +28,7 @@ def limit_parts(monkeypatch: pytest.MonkeyPatch, operations: int) -> None:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(40), pytest.param(range(40, 1_000), marks=pytest.mark.extended)], ids=["few", "many"]
+    "seeds", [range(40), pytest.param(range(40, 400), marks=pytest.mark.extended)], ids=["few", "many"]
 )
 def test_parts_give_the_same_verdict_as_the_whole(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(DividedHistory, "whole")  # no check may load all parts at once

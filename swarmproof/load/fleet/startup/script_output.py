@@ -23,6 +23,7 @@ MARK: Final = "script  "
 SCRIPT_HANDLER: Final = "swarmproof.script"
 HOST_MARK: Final = "host  "
 FLEET_MARK: Final = "fleet  "
+WARNING_MARK: Final = "warning  "
 #: Per log and look. A script that prints for every request must not keep the supervisor busy.
 MAX_BYTES: Final = 128 * 1024
 #: So many different lines are counted at a time.
@@ -94,12 +95,21 @@ def marking_script_output() -> Iterator[None]:
 
 def announce_host(line: str) -> None:
     """In a Locust process: have the supervisor print a line about a class's host."""
-    print(HOST_MARK + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
+    _announce(HOST_MARK, line)
 
 
 def announce_fleet(line: str) -> None:
     """In a master: have the supervisor print a line about joining workers."""
-    print(FLEET_MARK + redact(line), file=sys.__stdout__, flush=True)
+    _announce(FLEET_MARK, line)
+
+
+def announce_warning(line: str) -> None:
+    """In a Locust process: have the supervisor print a warning at once."""
+    _announce(WARNING_MARK, line)
+
+
+def _announce(mark: str, line: str) -> None:
+    print(mark + redact(line).replace("\n", " "), file=sys.__stdout__, flush=True)
 
 
 class ScriptOutput:
@@ -150,7 +160,7 @@ class ScriptOutput:
         lines = [
             line.rstrip("\r")
             for line in data.decode("utf-8", "replace").split("\n")
-            if line.startswith((MARK, HOST_MARK, FLEET_MARK))
+            if line.startswith((MARK, HOST_MARK, FLEET_MARK, WARNING_MARK))
         ]
         if start > offset and lines:
             lines.insert(0, f"{MARK}... {start - offset} bytes are not shown; see {path}")
