@@ -13,6 +13,7 @@ BOUND = r"\d .*\(bound "
 RUNS = {
     "against": (". --only=^event --rounds=1 --seconds=1", r"event streams \| \d"),
     "descriptions": ("", r"\| [1-9]\d* \| [\d.]+ \|\n"),
+    "long_history": ("--operations=20000 --lose-all", r"report \| \d"),
     "short_run": ("--rounds=1", r"try orders.py` \| \d"),
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
     "failures": ("--rounds=2", r"with an id \| \d"),

@@ -386,6 +386,7 @@ MEASURED = (
     "benchmarks.streams",
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
     "benchmarks.judge",
+    "benchmarks.long_history",
     "benchmarks.short_run",
     "benchmarks.capacity",
     "tests.judge.agreement --histories 28000",

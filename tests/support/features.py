@@ -114,6 +114,10 @@ FEATURES = {
         "load/fleet/joining/test_channel.py::test_a_worker_with_another_key_is_named_on_both_sides",
     ),
     "lost workers": both("ground_truth/churn/test_account.py::test_a_lost_worker_fails_the_run_unless_it_is_tolerated"),
+    "long histories": (
+        "judge/parts/test_parts.py::test_a_read_only_run_and_its_export_are_judged_in_parts[False]",
+        "judge/parts/test_parts.py::test_a_read_only_run_and_its_export_are_judged_in_parts[True]",
+    ),
     "feeds": (
         "load/feeds/test_fleet.py::test_once_each_row_goes_to_one_user_and_the_end_is_told_once",
         "load/feeds/test_fleet.py::test_a_file_that_cannot_be_read_ends_the_run_before_it_begins",
