@@ -47,7 +47,7 @@ class Replay:
         self._real = self._context.socket(zmq.ROUTER)
         self.port: int = self._real.bind_to_random_port("tcp://127.0.0.1")
         self._selector = selectors.DefaultSelector()  # ZeroMQ's poller would visit every socket each time
-        self._selector.register(self._real.get(zmq.FD), selectors.EVENT_READ)
+        self._selector.register(int(self._real.get(zmq.FD)), selectors.EVENT_READ)
         self._copies: dict[bytes, list[_Copy]] = {}
         self._processes: dict[bytes, str] = {}
         self._due: list[tuple[float, int, _Copy, bytes]] = []
@@ -65,7 +65,7 @@ class Replay:
             _, _, copy, message = heapq.heappop(self._due)
             self._send(copy, message)
             self._hear_master(copy)  # sending may have consumed the socket's signal
-        while self._real.get(zmq.EVENTS) & zmq.POLLIN:
+        while int(self._real.get(zmq.EVENTS)) & zmq.POLLIN:
             self._hear_worker(*self._real.recv_multipart())
 
     def close(self) -> None:

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain, count
-from typing import Protocol
+from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -215,8 +215,8 @@ def read_history(
 
 class _Outcomes(Protocol):
     call: Ints
-    status: Ints
-    node: Ints
+    status: Any  # an array of integers of any width, as is `node`
+    node: Any
 
 
 class Speakers:

@@ -95,8 +95,12 @@ class Run(Protocol):
     """The attributes that a scrape reads from the extension of a master or local runner."""
 
     environment: Any
-    run: RunDirectory | None
-    store: LatencyStore
+
+    @property
+    def run(self) -> RunDirectory | None: ...
+
+    @property
+    def store(self) -> LatencyStore: ...
 
     @property
     def health(self) -> Health: ...
