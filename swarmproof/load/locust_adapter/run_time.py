@@ -19,6 +19,10 @@ from locust.runners import MasterRunner
 SETUP_WITHIN_S: Final = 60.0
 #: Locust asks a shape for its users at this interval.
 SHAPE_TICK_S: Final = 1.0
+#: A master yields only when no message waits, so an overloaded one would never reach its run time or a signal. If it
+#: yielded every second, it would miss the heartbeats that wait behind a passing backlog.
+YIELD_EVERY_S: Final = 5.0
+_YIELD_S: Final = 0.002
 #: The functions that Locust schedules for the end of the run time, by module.
 ENDINGS: Final = {"locust.main": "stop_and_optionally_quit", "locust.web": "_stop_runners"}
 
@@ -32,6 +36,7 @@ class RunTimer:
         self._environment, self._on_start, self._on_timeout = environment, on_start, on_timeout
         self._start: Any = AsyncResult()  # of the current test, or of the next one
         self._listeners_done_ns = 0
+        self._yielded_s = time.monotonic()
 
     @property
     def has_started(self) -> bool:
@@ -65,6 +70,9 @@ class RunTimer:
             if msg.type == "spawning_complete" and msg.data.get("user_count"):
                 self.note_start(time.monotonic_ns())
             type(runner).handle_message(runner, client_id, msg)
+            if time.monotonic() > self._yielded_s + YIELD_EVERY_S:
+                gevent.sleep(_YIELD_S)
+                self._yielded_s = time.monotonic()
 
         events.test_start.fire, runner.start = fire_test_start, start_and_hold_shape
         if isinstance(runner, MasterRunner):
