@@ -7,7 +7,7 @@
 A few real workers send requests with ten names to a server that counts them, and `benchmarks.replayed_workers` repeats
 their messages. Our CPU time and memory include the supervisor. "Start" is the CPU time from the first connection until
 the tenth second of the load, and "steady" the rest of the load. The master of 1,000 may open 1,024 files.
-"Result" is the time from the end of the load until the exit, with the verdict, the report and the exports.
+"Exit" counts from the planned end of the load, and includes the verdict, the report and then the exports.
 
 Exit code 1 if a count is not the server's, or a budget is missed: twice Locust's CPU time from 1,000 workers on, a
 start whose cost per worker grows by half, or 5% of a run of ten minutes for its verdict and report.
@@ -98,6 +98,8 @@ class Cost:
     bytes_per_worker_s: float
     wait_s: float
     wait_cpu_s: float
+    #: The part of `wait_s` until the report was written; 0 for Locust.
+    report_s: float
     served: int
     counted: int
 
@@ -152,12 +154,14 @@ def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
         sent_bytes = replay.sent_bytes - sent_bytes
         earlier_cpu_s = sum(os.times()[2:4])  # of the children that have ended
         replay_until(lambda: master.returncode is not None)
+        wait_s, report = time.monotonic() - replay.began_s - fleet.seconds, folder / "runs" / "latest" / "report.html"
         return Cost(
             start_s=started_cpu_s - idle_cpu_s,
             steady_share=(cpu_s - started_cpu_s) / steady_s,
             memory_bytes=memory_bytes,
             bytes_per_worker_s=sent_bytes / steady_s / fleet.workers,
-            wait_s=time.monotonic() - replay.began_s - fleet.seconds,
+            wait_s=wait_s,
+            report_s=wait_s - (time.time() - report.stat().st_mtime) if is_ours else 0.0,
             wait_cpu_s=sum(os.times()[2:4]) - earlier_cpu_s - cpu_s,
             served=target.requests * copies,
             counted=_counted(folder, is_ours=is_ours),
@@ -204,7 +208,7 @@ def _row(name: str, fleet: Fleet, cost: Cost, locust: Cost | None) -> str:
 
 def _meets_budgets(fleet: Fleet, ours: Cost, locust: Cost | None) -> bool:
     is_costly = locust and fleet.workers >= LARGE_FLEET and ours.steady_share > MAX_CPU_RATIO * locust.steady_share
-    is_late = fleet.seconds >= LONG_RUN_S and ours.wait_s > MAX_WAIT_SHARE * fleet.seconds
+    is_late = fleet.seconds >= LONG_RUN_S and ours.report_s > MAX_WAIT_SHARE * fleet.seconds
     return ours.counted == ours.served and not is_costly and not is_late
 
 
@@ -222,7 +226,7 @@ def main() -> int:
         parser.error("--workers must be a multiple of --real")
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each copy has two descriptors
-    print("| master | workers (real) | start, CPU | steady, of a core | MB | KB/s each | result (CPU s) | requests |")
+    print("| master | workers (real) | start, CPU | steady, of a core | MB | KB/s each | exit (CPU s) | requests |")
     print("|---|---|---|---|---|---|---|---|", flush=True)
     is_met, starts_s = True, {}
     with tempfile.TemporaryDirectory(prefix="swarmproof-master-") as scratch:
@@ -234,6 +238,7 @@ def main() -> int:
                 cost = measure(fleet, folder, is_ours=name == "swarmproof")
                 print(_row(name, fleet, cost, costs.get("Locust")), flush=True)
                 costs[name] = cost
+            print(f"the report was written after {costs['swarmproof'].report_s:.1f} s", file=sys.stderr)
             is_met &= _meets_budgets(fleet, costs["swarmproof"], costs.get("Locust"))
             starts_s[fleet.workers] = costs["swarmproof"].start_s / fleet.workers
     return 0 if is_met and starts_s[max(starts_s)] <= MAX_START_GROWTH * starts_s[min(starts_s)] else 1
