@@ -88,7 +88,8 @@ class ResolvedPlan:
     @cached_property
     def warnings(self) -> Sequence[str]:
         """The settings that will not have their intended effect."""
-        return (*self.network.warnings, *(() if self.is_interactive else warnings(self.plan, self.schedule)))
+        of_plan = [] if self.is_interactive else warnings(self.plan, self.schedule, self.launch.expect_workers)
+        return (*self.network.warnings, *of_plan)
 
     @cached_property
     def web_port(self) -> int:

@@ -13,13 +13,13 @@ from swarmproof.running.plan.schema import Plan
 OTHER_DESCRIPTORS = 32
 
 
-def warnings(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
+def warnings(plan: Plan, schedule: Sequence[ScheduledFault], remote_workers: int = 0) -> list[str]:
     """One warning for each setting of the plan that cannot have its intended effect."""
     return [
         *_never_reached(plan, schedule),
         *_long_warm_up(plan, schedule),
         *_held_stage(plan, schedule),
-        *_too_few_descriptors(plan),
+        *_too_few_descriptors(plan, remote_workers),
         *_no_peers(plan),
         *_of_systems(plan),
         *_idle_pods(plan),
@@ -108,11 +108,12 @@ def _first_s(spec: FaultSpec) -> float:
     return spec.at_s if spec.at_s is not None else spec.every_s or 0.0
 
 
-def _too_few_descriptors(plan: Plan) -> list[str]:
+def _too_few_descriptors(plan: Plan, remote_workers: int) -> list[str]:
     """Each connection is an open file, here and in the server."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = plan.load.users // max(plan.load.workers, 1) + OTHER_DESCRIPTORS
-    if most == resource.RLIM_INFINITY or wanted <= most or plan.load.kubernetes:
+    wanted = plan.load.users // max(plan.load.workers + remote_workers, 1) + OTHER_DESCRIPTORS
+    runs_elsewhere = plan.load.kubernetes or (remote_workers and not plan.load.workers)
+    if most == resource.RLIM_INFINITY or wanted <= most or runs_elsewhere:
         return []
     return [
         f"{plan.load.users} users need {wanted} open files in one process, and the system allows {most}: "

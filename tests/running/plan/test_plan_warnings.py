@@ -10,9 +10,9 @@ from swarmproof.running.plan.schema import Plan, load_plan
 from swarmproof.running.plan.warnings import warnings
 
 
-def warnings_of(name: str, **given: object) -> list[str]:
+def warnings_of(name: str, remote_workers: int = 0, **given: object) -> list[str]:
     plan = override(load_plan(name)[1], Overrides(**given))  # type: ignore[arg-type]
-    return warnings(plan, build_schedule(plan.faults(), plan.seed, plan.load.run_time))
+    return warnings(plan, build_schedule(plan.faults(), plan.seed, plan.load.run_time), remote_workers)
 
 
 def test_a_kill_that_a_short_run_never_reaches_and_the_limit_that_needs_it_are_named() -> None:
@@ -49,7 +49,7 @@ def test_users_without_descriptors_are_counted(monkeypatch: pytest.MonkeyPatch) 
     assert sentence.startswith(
         "100 users need 132 open files in one process, and the system allows 64: raise `ulimit -n`"
     )
-    assert warnings_of("envelope", users=20) == []
+    assert warnings_of("envelope", users=20) == warnings_of("envelope", remote_workers=1, users=100) == []
 
 
 @pytest.mark.parametrize(
