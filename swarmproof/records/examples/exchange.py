@@ -44,6 +44,7 @@ class Exchange:
     request_body: str = ""
     request_headers: Pairs = ()
     reply_headers: Pairs = ()
+    reason_phrase: str = ""
 
     @property
     def reason(self) -> str:

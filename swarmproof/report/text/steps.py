@@ -17,7 +17,7 @@ _BRIEF_UNREAD_CHARS: Final = 100
 
 def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True) -> list[str]:
     lines = [] if step.owner else list(step.notes)
-    explained = list(step.problems)
+    explained, problems = list(step.problems), list(step.problems)
     has_failed_request = any(request.exchange.error for request in step.requests)
     requests = step.requests if step.owner or step.has_failed or is_verbose else []
     for request, following in zip_longest(requests, requests[1:]):
@@ -34,12 +34,15 @@ def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True)
             lines += _bodies(request, is_verbose=is_verbose)
         error, status = request.exchange.error, request.exchange.status
         has_status = status >= "400" if request.is_http else bool(status and request.exchange.reply)
-        if error and not (has_status or any(text.startswith(error) for text in explained)):
+        if error and (problem := next((text for text in problems if text.startswith(error)), None)):
+            lines += _labelled("error", problem)
+            problems.remove(problem)
+        elif error and not (has_status or any(text.startswith(error) for text in explained)):
             lines += _labelled("error", error if is_verbose else _brief(error))
             if not (status or request.exchange.reply):
                 lines += _labelled("host", step.host)
             explained.append(error)
-    for problem in step.problems:
+    for problem in problems:
         lines += _labelled("error", problem)
     if step.has_failed or step.user_number > 1:
         lines += _circumstances(step, is_verbose=is_verbose, has_bodies=has_bodies)
@@ -69,11 +72,21 @@ def _request_line(request: Request, *, has_place: bool) -> str:
 
 def _bodies(request: Request, *, is_verbose: bool) -> Iterator[str]:
     exchange = request.exchange
-    sides = [("sent", exchange.request_headers, exchange.request_body), ("got", exchange.reply_headers, exchange.reply)]
-    for label, headers, body in sides:
-        whole = [*(f"{name}: {value}" for name, value in headers), body]
+    status_line = f"{exchange.status} {exchange.reason_phrase}" if exchange.reason_phrase else ""
+    # Without a body, only the status line and the headers can show why a request was refused.
+    shows_head = is_verbose or (request.is_http and exchange.error and exchange.status and not exchange.reply)
+    for label, first_line, headers, body in (
+        ("sent", "", exchange.request_headers, exchange.request_body),
+        ("got", status_line, exchange.reply_headers, exchange.reply),
+    ):
+        head = [first_line, *(f"{name}: {value}" for name, value in headers)] if shows_head else []
         parts = (body.partition("\n")[0], body.partition("\n\n")[2]) if request.is_handshake else (body,)
-        yield from _labelled(label, "\n".join(whole) if is_verbose else _brief(" ".join(map(page_text, parts))))
+        shown = body if is_verbose else _brief(" ".join(map(page_text, parts)))
+        yield from _labelled(label, "\n".join(filter(None, [*head, shown])))
+    if exchange.status == "401" and exchange.request_headers:
+        sent = {name.lower() for name, _ in exchange.request_headers}
+        if sent.isdisjoint(("authorization", "cookie")):
+            yield "the request had no Authorization or Cookie header"
     for text in request.unread:
         yield from _labelled("got", text if is_verbose else _brief(text, _BRIEF_UNREAD_CHARS))
 

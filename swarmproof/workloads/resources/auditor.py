@@ -66,7 +66,9 @@ class Auditor:
     def __init__(self, declared: Declaration, phase: FinalReadPhase, log: EventLog, proving: RLock) -> None:
         self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
         self.proof: ResourceProof | None = None
-        self.failure = Message("the script created no object", "check the paths, and use self.client")
+        self.failure = Message(
+            "the script created no object", "only self.client's requests to the declared paths count"
+        )
         #: By user, the refs from which on each of its logins was used.
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
         #: The first successful creates that were reported: the ref, the scope and the body.

@@ -17,7 +17,7 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.load.locust_adapter.frames import response_of_event
-from swarmproof.load.locust_adapter.http_clients.responses import received_body, sent_head
+from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import (
@@ -157,6 +157,7 @@ class RawExchange:
             request_body=safe_text(_payload_text(body, chars + MARGIN_BYTES), chars, credentials),
             request_headers=headers(sent_headers) if is_detailed else (),
             reply_headers=headers(reply_headers) if is_detailed else (),
+            reason_phrase=line(reason_phrase(self._response)) if is_detailed and self._is_http else "",
         )
 
 

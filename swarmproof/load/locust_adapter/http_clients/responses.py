@@ -13,3 +13,9 @@ def sent_head(response: Any) -> str:
     """Return the request line and headers that FastHttpUser sent; "" for HttpUser, or if no response came."""
     head = getattr(getattr(response, "_response", None), "_sent_request", None) or ""
     return head.decode("latin-1") if isinstance(head, bytes) else str(head)
+
+
+def reason_phrase(response: Any) -> str:
+    """Return the text after the code in the status line. `FastHttpUser` has it only in its parser."""
+    parser = getattr(response, "_response", None)
+    return str(getattr(response, "reason", None) or getattr(parser, "status_message", None) or "")
