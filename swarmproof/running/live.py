@@ -149,7 +149,7 @@ class LiveProgress:
         if line.get("dropped"):
             parts.append(f"{line['dropped']}{' tasks' if counts_tasks else ''} DROPPED")
         if line.get("lost_workers"):
-            parts.append(f"{some(line['lost_workers'], 'worker')} LOST")
+            parts.append(f"{some(line['lost_workers'], 'worker')} SILENT")
         return parts
 
     def panel(self) -> RenderableType:
@@ -181,9 +181,9 @@ class LiveProgress:
         if self._run_time_s:
             cells.append(ProgressBar(total=self._run_time_s, completed=elapsed_s, width=_BAR_WIDTH))
         for part in self._counts():
-            bad = not part.startswith("0 ") and part.endswith(("failed", "unknown", "DROPPED", "LOST"))
+            bad = not part.startswith("0 ") and part.endswith(("failed", "unknown", "DROPPED", "SILENT"))
             cells.append(
-                Text(part, style="bold red" if part.endswith(("DROPPED", "LOST")) else "yellow" if bad else "")
+                Text(part, style="bold red" if part.endswith(("DROPPED", "SILENT")) else "yellow" if bad else "")
             )
         grid.add_row(*cells)
         return grid

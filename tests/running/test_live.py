@@ -92,7 +92,7 @@ def test_a_run_without_an_end_and_with_losses_says_so() -> None:
     live.show(line(dropped=7, lost_workers=1, operations={}))
     text = "\n".join(panel_text(live, printer, out))
     assert "7 DROPPED" in text
-    assert "1 worker LOST" in text
+    assert "1 worker SILENT" in text
     assert "next    kill leader in 8" in text
     assert "━" not in text
 
