@@ -12,10 +12,10 @@ worker had been given when it died is gone with it, for nobody knows which of it
 import logging
 from collections import deque
 from time import monotonic, time
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 import numpy as np
-from gevent import get_hub, getcurrent
+from gevent import GreenletExit, get_hub, getcurrent
 from gevent.event import AsyncResult
 from locust import runners
 
@@ -106,7 +106,7 @@ class Asker:
         """Another test."""
         self._waiting: deque[AsyncResult[bytes | None]] = deque()
         self._spare: deque[bytes] = deque()  # users who waited for these were stopped
-        self._is_used_up = False
+        self._is_used_up = self._has_stopped_user = False
         self._asked = 0  # rows that the question under way is for; 0: there is none
 
     def take(self, count: int) -> list[bytes]:
@@ -129,8 +129,11 @@ class Asker:
                 self._spare.append(row)
             raise
         finally:
-            if (now_s := monotonic()) > began_s + ASK_AGAIN_S and (life := life_of(getcurrent())):
-                recorder.evidence.load.classes[life.class_name].waiting.update(range(int(began_s), int(now_s)))
+            until_s = monotonic()
+            if self._is_stopping():  # the last round of waiting may lie after the load
+                until_s -= ASK_AGAIN_S
+            if until_s > began_s + ASK_AGAIN_S and (life := life_of(getcurrent())):
+                recorder.evidence.load.classes[life.class_name].waiting.update(range(int(began_s), int(until_s)))
         return [] if place.value is None else [place.value]
 
     def _wait(self, place: "AsyncResult[bytes | None]") -> None:
@@ -141,6 +144,8 @@ class Asker:
             place.wait(ASK_AGAIN_S)
             if place.ready():
                 return
+            if self._is_stopping():
+                self._stop_user()
             if self._is_cut_off():  # Locust ends the worker if that lasts
                 give_up_s = monotonic() + GIVE_UP_S
             elif monotonic() > give_up_s:
@@ -151,7 +156,19 @@ class Asker:
             if self._waiting and place is self._waiting[0]:
                 self._send()
 
+    def _is_stopping(self) -> bool:
+        return bool(self._runner.state == runners.STATE_CLEANUP)
+
+    def _stop_user(self) -> NoReturn:
+        """End the caller as the stop timeout would. Locust reads no message while it stops users for the master."""
+        if not self._has_stopped_user:
+            self._has_stopped_user = True
+            logger.warning("the test is stopping, so users that wait for a row of %s are stopped", self._name)
+        raise GreenletExit
+
     def _is_cut_off(self) -> bool:
+        if getcurrent() in self._runner.greenlet:  # a listener such as `test_start` itself holds up the heartbeats
+            return False
         heard = getattr(self._runner, "last_heartbeat_timestamp", None)
         return heard is not None and time() > heard + runners.HEARTBEAT_LIVENESS * runners.HEARTBEAT_INTERVAL
 

@@ -14,6 +14,9 @@ from swarmproof.load.feeds.sharing import Asker, Supply
 class Wire:
     """A worker's runner whose master answers at once; every message whose number is in `lost` does not arrive."""
 
+    state = "running"
+    greenlet = ()
+
     def __init__(self, supply: Supply, lost: set[int]) -> None:
         self._supply = supply
         self._lost = lost
@@ -71,3 +74,20 @@ def test_a_worker_that_is_cut_off_waits_for_its_rows(tmp_path: Path, monkeypatch
     monkeypatch.setattr(sharing, "GIVE_UP_S", 0.01)
     monkeypatch.setattr(Wire, "last_heartbeat_timestamp", 1.0, raising=False)
     assert asker_of(supply_of(tmp_path, 2), lost=set(range(6))).take(1) == [b'{"n":"0"}']
+
+
+def test_a_listener_that_blocks_the_heartbeats_gets_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sharing, "ASK_AGAIN_S", 0.01)
+    monkeypatch.setattr(sharing, "GIVE_UP_S", 0.01)
+    monkeypatch.setattr(Wire, "last_heartbeat_timestamp", 1.0, raising=False)
+    monkeypatch.setattr(Wire, "greenlet", [gevent.getcurrent()])
+    with pytest.raises(ValueError, match="gives no rows"):
+        asker_of(supply_of(tmp_path, 2), lost=set(range(1_000))).take(1)
+
+
+def test_a_user_that_gets_no_row_during_the_stop_is_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Wire, "state", "cleanup")
+    asker = asker_of(supply_of(tmp_path, 2), lost={2})
+    assert asker.take(1) == [b'{"n":"0"}']
+    monkeypatch.setattr(sharing, "ASK_AGAIN_S", 0.01)
+    assert isinstance(gevent.spawn(asker.take, 1).get(), gevent.GreenletExit)
