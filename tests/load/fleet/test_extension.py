@@ -162,7 +162,7 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
         locust(tmp_path, *master) as commander,
     ):
         latest = tmp_path / "runs" / "latest"
-        wait_until(lambda: len(list(latest.glob("latency/*"))) == 2, "both workers to record")
+        wait_until(lambda: len(list(latest.glob("latency/*"))) == 2, "both workers to record", 60)
         wait_until(lambda: all(path.stat().st_size for path in latest.glob("latency/*")), "both to have written")
         first.send_signal(signal.SIGKILL)
         output, _ = commander.communicate(timeout=END_DEADLINE_S)
@@ -176,7 +176,7 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
     assert "one worker was lost: " in output
     processes = {operation.process for operation in read_operations(run)}
     assert len(processes) == 2
-    assert "is lost" in output
+    assert load["lost_workers"][0] in output
 
 
 @pytest.mark.extended

@@ -11,7 +11,7 @@ from typing import Any, Final, Protocol
 import gevent.pool
 import gevent.pywsgi
 import numpy as np
-from locust.runners import MasterRunner
+from locust.runners import STATE_MISSING, MasterRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
@@ -207,7 +207,10 @@ class RunCollector(Collector):
             "swarmproof_workers", "Workers by state; empty in a standalone run.", labels=["state"]
         )
         if isinstance(runner, MasterRunner):
-            states = Counter(client.state for client in runner.clients.values())
+            # Locust lists a silent worker as running for as long as it keeps its users.
+            states = Counter(
+                STATE_MISSING if node.id in of.lost_workers else node.state for node in runner.clients.values()
+            )
             for state in WORKER_STATES:
                 workers.add_metric([state], states[state])
         yield workers
