@@ -52,7 +52,9 @@ class _Introducer:
         has_same_key = is_planned(runner.environment.parsed_options)
         with nullcontext() if has_same_key else checking_key(runner.master_host, runner.master_port):
             yield
-        if not self._is_admitted and runner.environment.parsed_locustfiles:
+        if self._is_admitted:
+            logger.info("joined as worker %s", runner.client_id)  # the master's name for it
+        elif runner.environment.parsed_locustfiles:
             logger.warning("the master runs plain Locust or a swarmproof before %s", version_of("swarmproof"))
 
     def _on_decision(self, msg: Any, **_: Any) -> None:
