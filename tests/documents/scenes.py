@@ -306,8 +306,7 @@ SCENES = {
             Step("swarmproof new workers", says=("docker build --platform",)),
             ENVELOPE,
             Step(
-                "locust -f locustfiles/envelope.py --master --expect-workers 1 --headless "
-                f"-u 2000 -r 100 -t 5m {HOST}",
+                f"locust -f locustfiles/envelope.py --master --expect-workers 1 --headless -u 2000 -r 100 -t 5m {HOST}",
                 "locust -f locustfiles/envelope.py --master --expect-workers 1 --headless "
                 f"-u 8 -r 8 -t 2s {HOST} --master-bind-port 7000",
                 stays="Waiting for workers",

@@ -61,6 +61,8 @@ class Rows:
         if not len(self):
             raise FeedError(f"{path} has no rows")
         columns = list(read_json(self._read(0)))
+        if Rehearsal.journal:
+            Rehearsal.feed_files[tuple(columns)] = path.name
         more = ", ..." if len(columns) > _TOLD_COLUMNS else ""
         logger.info("%s: %d rows with %s%s", path, len(self), ", ".join(columns[:_TOLD_COLUMNS]), more)
 

@@ -14,6 +14,7 @@ from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_secret
 from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.examples.exchange import REPLY_CHARS
 
 _MAX_VALUES: Final = 8
@@ -66,7 +67,7 @@ def _describe(node: ast.AST, scope: Mapping[str, Any]) -> Iterator[str]:
         yield f"{ast.unparse(node)} = {_text(value, names)}"
     elif value is _UNKNOWN and isinstance(node, ast.Subscript):
         holder, names = _look_up(node.value, scope)
-        if _container(holder) is dict:
+        if _container(holder) is dict and not _feed_of(holder):
             yield f"{ast.unparse(node.value)} has the keys {_text(list(dict.keys(holder)), names)}"
 
 
@@ -92,6 +93,11 @@ def _container(value: Any) -> Any:
     return next((kind for kind in _BRACKETS if issubclass(type(value), kind)), None)
 
 
+def _feed_of(value: Any) -> str:
+    """Return the file of a feed's row. If that file lacks its header, the keys are data and name no secret."""
+    return Rehearsal.feed_files.get(tuple(dict.keys(value)), "") if _container(value) is dict else ""
+
+
 def _text(value: Any, names: tuple[str, ...]) -> str:
     text = ""
     for part in _parts(value, names, _MAX_DEPTH):
@@ -105,6 +111,8 @@ def _parts(value: Any, names: tuple[str, ...], depth: int) -> Iterator[str]:
         value = value[:_MAX_CHARS] if isinstance(value, str | bytes | bytearray) else value
         plain = value.decode(errors="replace") if isinstance(value, bytes | bytearray) else str(value)
         yield HIDDEN if value and any(is_secret(name, plain) for name in names) else repr(value)
+    elif file := _feed_of(value):
+        yield f"<a row of {file}, whose first line names the columns>"
     elif (kind := _container(value)) and depth:
         yield _BRACKETS[kind][0]
         fields = getattr_static(value, "_fields", ()) if kind is tuple else ()  # those of a named tuple

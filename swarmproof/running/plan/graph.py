@@ -124,7 +124,8 @@ class Graph:
         if self._tables[self._owners[name]].has_inner_ports:
             return f"the address of a container is {{{name}:PORT}}, with the port on which it listens"
         if not self._fields[name]:
-            return f"{name} has no field {field!r}, because it has no port; pass it {{port}}, or set its `port`"
+            ways = "pass it {port}, in its command or in a file that its `files` lists, or set its `port`"
+            return f"{name} has no field {field!r}, because it has no port; {ways}"
         instances = [one for one, owner in self._owners.items() if owner == name and field in self._fields[one]]
         if instances:
             forms = f"{{{instances[0]}.{field}}} for one, or {{{name}.urls}} or {{{name}.nodes}} for all"

@@ -4,6 +4,7 @@ import runpy
 
 import pytest
 
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.variables import values_at
 
 HEAD = """
@@ -32,3 +33,13 @@ def test_stored_values_are_shown_without_running_the_script(tmp_path, statement,
     with pytest.raises((AssertionError, KeyError)) as raised:
         runpy.run_path(str(script))
     assert set(values_at(raised.value)) == expected
+
+
+def test_a_row_of_a_feed_is_only_named(tmp_path, monkeypatch):
+    monkeypatch.setattr(Rehearsal, "feed_files", {("ann", "hunter2"): "accounts.csv"})
+    (script := tmp_path / "script.py").write_text("row = {'ann': 'bob', 'hunter2': 'hunter3'}\nrow['name']")
+    with pytest.raises(KeyError) as raised:
+        runpy.run_path(str(script))
+    (text,) = values_at(raised.value)
+    assert "accounts.csv" in text
+    assert "hunter" not in text

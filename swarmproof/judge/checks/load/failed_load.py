@@ -7,7 +7,7 @@ from textwrap import shorten
 from typing import Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import TRY
+from swarmproof.core.message import SEE_EXAMPLES, TRY
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -197,4 +197,6 @@ def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
 
 def _next_step(name: str) -> str:
     tolerance = shlex.quote(f"failures{{{name}}}")
-    return f"run {TRY} to see {name} with its reply; if it is meant to fail, add --tolerate {tolerance}"
+    return (
+        f"{SEE_EXAMPLES}, or run {TRY} to see {name} with its reply; if it is meant to fail, add --tolerate {tolerance}"
+    )
