@@ -40,11 +40,10 @@ class Author(MixedLoadUser):
             for _ in objects.fields:
                 if any(field.name == "text" for field in objects.update(self.client, created)):
                     break
-        for resource in BY_HAND:
-            for number in range(3):
-                self.write(resource, is_deleted=not number)
+        # Their proofs repeat our headers, and may already run.
+        ids = {each.name: [self.write(each, is_deleted=not number) for number in range(3)] for each in BY_HAND}
         self.client.post(f"{PREFIX}/born", json={"text": BY_HAND[0].text(), "status": "trash"})
-        self.client.post("/damage", json={"users": SETTINGS["users"]})
+        self.client.post("/damage", json={"users": SETTINGS["users"], "ids": ids})
         Path(f"done-{uuid.uuid4()}").touch()
         gevent.sleep(3600)
 
@@ -60,3 +59,4 @@ class Author(MixedLoadUser):
         self.client.get(path)
         if is_deleted:
             self.client.delete(path)
+        return created["id"]

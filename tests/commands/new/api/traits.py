@@ -72,6 +72,8 @@ class Collections(Application):
     def __init__(self, collections):
         super().__init__()
         self.collections, self.rows, self.damage = collections, defaultdict(dict), defaultdict(Counter)
+        #: Where the users name their objects, no others are damaged.
+        self.users_ids = defaultdict(list)
         self.finished, paths = 0, {"/health": {"get": {}}}
         for name, traits in collections.items():
             update = body(text=TEXT, note=TEXT)
@@ -92,6 +94,8 @@ class Collections(Application):
             return 200, self.description
         if path == "/damage":
             self.finished += 1
+            for name, ids in sent["ids"].items():
+                self.users_ids[name] += ids
             for name in self.collections if self.finished == sent["users"] else ():
                 self.harm(name)
             return 200, {}
@@ -160,7 +164,8 @@ class Collections(Application):
     def harm(self, name):
         defect = self.collections[name].defect
         is_deleted = defect in ("restored", "third-state")
-        rows = [row for row in self.rows[name].values() if row["load"] and row["is_alive"] != is_deleted]
+        rows = [self.rows[name][key] for key in self.users_ids.get(name, self.rows[name])]
+        rows = [row for row in rows if row["load"] and row["is_alive"] != is_deleted]
         if defect in ("reverted", "appended"):
             rows = [row for row in rows if len(set(row["sent"][-2:])) == 2]
         for row in rows[:2] if defect not in ("", "discarded-early", "counted") else ():
