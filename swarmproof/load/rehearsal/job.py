@@ -61,6 +61,7 @@ class _Listeners:
     def _after_init(self, environment: Any, **_: Any) -> None:
         environment.shape_class, environment.dispatcher_class = None, NoUsers
         environment.parsed_options.run_time = None
+        environment.swarmproof.measures_latency = False
         INTERCEPTORS.append(self._journal.on_http_call)
         subscribe(lambda _: None)  # interceptors are called only while there is a subscriber
         prepend_listener(events.test_start, self._before_test_start)

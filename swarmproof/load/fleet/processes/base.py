@@ -57,6 +57,8 @@ class RunExtension:
 
     #: Whether ticks are aligned with whole seconds, instead of with the start of the test.
     on_the_second = True
+    #: False in `swarmproof try`, which prefers a quick start to exact times.
+    measures_latency = True
 
     def __init__(self, environment: Any, loading: Loading | None) -> None:
         self.environment = environment
@@ -129,7 +131,8 @@ class RunExtension:
         self._write_metrics()
 
     def _on_test_start(self, **_: Any) -> None:
-        take_pauses_now()
+        if self.measures_latency:
+            take_pauses_now()
         self.is_recording = self._begin()
         if self.is_recording:
             self.observe_users()
