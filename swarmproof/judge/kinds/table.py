@@ -45,7 +45,7 @@ _WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows 
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
 _COMPARE_LINE: Final = "compare that line of the script with what the server returned"
 _FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
-_JUDGE_THE_REST: Final = f"to judge the limits on the records that arrived, add --tolerate {LOST_WORKERS_TOLERANCE}"
+_JUDGE_THE_REST: Final = f"to judge the limits anyway, add --tolerate {LOST_WORKERS_TOLERANCE}"
 
 # The groups of kinds in the column `causes`.
 #: Parts of the load that failed.

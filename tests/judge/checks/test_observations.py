@@ -13,6 +13,7 @@ from swarmproof.judge.observations.tolerances import parse_tolerance, tolerance_
 from swarmproof.records.measurements.evidence import KINDS_KEPT, Evidence
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.faults import append_fault
+from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.report.result import result_of
 from swarmproof.running.plan.errors import PlanError
@@ -66,7 +67,9 @@ def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind
     verdict = judge(run)
     assert verdict.verdict == {"noted": "valid"}.get(rule.effect, rule.effect)
     assert result_of(verdict.to_json()).colour != "valid"
-    run.update_json("run.json", {"tolerate": [f"{name}{{mine}}" for name in tolerance_names()]})
+    # The tolerance of lost workers takes no subject.
+    mine = [name if name == LOST_WORKERS_TOLERANCE else f"{name}{{mine}}" for name in tolerance_names()]
+    run.update_json("run.json", {"tolerate": mine})
     assert effects(run) == [(kind, "explained" if rule.tolerances else rule.effect)]
 
 
