@@ -21,6 +21,8 @@ MAX_LINE_CHARS: Final = 400
 #: Of a busy log, so many lines are taken on each side of a moment, and so many bytes are searched for a request's id.
 NEAR_LINES: Final = 20
 SEARCHED_BYTES: Final = 1 << 20
+#: A stalled client dates its request late, so an id is also looked for this long before the period.
+_STALL_NS: Final = 2_000_000_000
 
 
 class LogIndex:
@@ -61,10 +63,13 @@ class LogIndex:
             with self.path.open("rb") as log:
                 start, end = self._offset_at(log, from_ns), self._offset_at(log, to_ns)
                 middle = min(max(start, self._estimated_size(at_ns)), end)
-                first = log.seek(max(start, middle - SEARCHED_BYTES))
+                earliest = self._offset_at(log, from_ns - _STALL_NS)
+                first = log.seek(max(earliest, middle - SEARCHED_BYTES))
                 searched = log.read(max(0, min(self.size_bytes, middle + SEARCHED_BYTES) - first))
-                places = (searched.find(value.encode()) for value in ids)
+                places = [searched.find(value.encode(), max(0, start - first)) for value in ids]
+                places += [searched.rfind(value.encode()) for value in ids]
                 middle = next((first + place for place in places if place >= 0), middle)
+                start = earliest if middle < start else start
                 end = self.size_bytes if middle > end else end  # the id was logged late
                 start, lines = _whole_lines(log, max(start, middle - EDGE_BYTES), min(end, middle + EDGE_BYTES))
                 starts = list(accumulate(map(len, lines), initial=start))
