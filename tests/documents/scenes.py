@@ -384,6 +384,7 @@ MEASURED = (
     "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",
     "benchmarks.http_traffic --many-users 10000 --seconds 10 --rounds 1",
+    "benchmarks.failures --rounds 60",
     "benchmarks.judge",
     "benchmarks.long_history",
     "benchmarks.short_run",
@@ -459,6 +460,14 @@ SCENES["measurements"] = Scene(
 
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
+    **dict.fromkeys(
+        (
+            "python -m benchmarks.master --workers 1000",
+            "python -m benchmarks.master --workers 200 --seconds 600 --ours",
+            "python -m benchmarks.master --workers 20 --real 2 20 --ours",
+        ),
+        "a quarter of an hour together; shorter: tests/benchmarks/test_budgets.py",
+    ),
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",

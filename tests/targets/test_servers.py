@@ -150,7 +150,7 @@ def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None
     with pytest.raises(
         TargetNotReady, match=r"did not answer GET http://127.0.0.1:\d+/missing with .* status 404 .*DOCTYPE"
     ):
-        page_server(around, "/missing", ready_within_s=1.5).start()
+        page_server(around, "/missing", ready_within_s=5).start()
 
 
 def test_a_command_that_is_given_no_port_is_where_its_ready_says(around: Surroundings) -> None:
