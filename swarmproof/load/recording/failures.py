@@ -63,10 +63,10 @@ class ReplyTimeout(RequestFailure):
 
 
 class ScriptTimeout(ReplyTimeout):
-    """The script's own timeout, such as `gevent.Timeout`, ended the wait."""
+    """A `gevent.Timeout` ended the wait: the script's, or the time limit of `on_connect`."""
 
     def __init__(self) -> None:
-        RequestFailure.__init__(self, "the script's timeout ended the request")
+        RequestFailure.__init__(self, "a timeout of the script or of on_connect ended the request")
 
 
 class ConnectionLost(RequestFailure):
