@@ -31,8 +31,10 @@ class Application:
     def handle(self, method, behaviour, table, id=None, body=None):
         if id == "beacon":
             return 200, {}
-        self._calls[method, table] += 1
-        is_third = self._calls[method, table] % 3 == 0
+        # The reader's requests come at any time, so they are counted apart from the users' reads of single entries.
+        route = method, behaviour, table, id is None
+        self._calls[route] += 1
+        is_third = self._calls[route] % 3 == 0
         rows = {one[0]: dict(zip(("id", "ref", "state", "file"), one, strict=True)) for one in self._rows(table)}
         if method == "POST":
             return self._create(behaviour if is_third else "", table, max(rows, default=0) + 1, body)
