@@ -34,8 +34,9 @@ class Buyer(HttpUser):
 
     @task
     def buy(self):
-        # Connecting to a pod that has just gone must fail soon enough for the recovery to show.
-        response = self.client.post("/orders", headers={"Connection": "close"}, timeout=(1, 3))
+        # A request for a pod that has just gone must fail soon enough for the recovery to show. The relay accepts
+        # every connection, so a timeout for connecting would not end it.
+        response = self.client.post("/orders", headers={"Connection": "close"}, timeout=1)
         if response.status_code:
             with open("served", "a") as log:
                 print(time.monotonic_ns(), "pod", response.headers["Version"], response.status_code, file=log)
@@ -149,7 +150,7 @@ def test_a_pod_that_exits_after_it_was_ready_is_rolled_back_at_once(namespace, f
 def test_a_rollback_does_not_hide_a_version_that_only_fails(namespace, folder, version, status, code):
     install(namespace, replicas=1)
     # A version is blamed only if requests worked before it, so the baseline outlasts a request's timeout.
-    run = Run(folder, plan(namespace, f'env = {{ VERSION = "{version}" }}\nrollback_after = "4s"', "150s", at="6s"))
+    run = Run(folder, plan(namespace, f'env = {{ VERSION = "{version}" }}\nrollback_after = "8s"', "150s", at="8s"))
     served = parse_served((folder / "served").read_text())
     assert {(one.version, one.status) for one in served} == {("1", 201), (version, status)}
     assert (run.code, run.main_finding == BROKEN_VERSION) == (code, code == EXIT_INVALID), run.output

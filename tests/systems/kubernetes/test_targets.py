@@ -158,7 +158,8 @@ def test_writes_that_die_with_their_pod_are_lost_and_a_replacement_must_become_r
     checks = checks_of(tmp_path)
     before = (tmp_path / "runs/latest/nodes/web-0/log").read_text().rpartition("started with")[0].count("POST /notes")
     (ledger,) = (one for one in checks.values() if one["verdict"] == "invalid" and "notes" in one["name"])
-    assert ledger["evidence"]["lost"] == before > 0
+    # The pod logs a request before it replies, and can end in between.
+    assert 0 < ledger["evidence"]["lost"] <= before <= ledger["evidence"]["lost"] + ledger["evidence"]["indeterminate"]
     assert "not ready" in faults_of(tmp_path)[2]["error"]
     assert (kinds.UNHEALTHY_AT_END, "worker") in observed(tmp_path)
 
