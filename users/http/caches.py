@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
+from swarmproof.protocols.http_parsing.heads import Head
 from swarmproof.users.http.ids import Match
-from swarmproof.users.http.messages.heads import Head
 
 HINT: Final = "if a cache is meant to do this, set request_id_header = None in the user class"
 # Ids that are watched for one host. Beyond this the oldest is decided early.

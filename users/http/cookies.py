@@ -12,8 +12,8 @@ from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import Any, Final
 
 from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.http_parsing.heads import Head
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
-from swarmproof.users.http.messages.heads import Head
 
 # With more paths in a domain, the matching ones are looked up. A cookie without `Path` adds one for each directory.
 _MAX_SCANNED_PATHS: Final = 16

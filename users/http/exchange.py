@@ -18,10 +18,10 @@ from swarmproof.load.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.fixed import Mix
 from swarmproof.users.http.ids import owner
-from swarmproof.users.http.messages.heads import head_of
 from swarmproof.users.http.messages.reader import Answer, HttpReader
 from swarmproof.users.http.transport.connecting import connect
 from swarmproof.users.http.transport.connection import NotTaken

@@ -3,8 +3,8 @@
 from typing import Any, Final
 
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.users.http.messages.chunks import ChunkedBody, Piece
-from swarmproof.users.http.messages.heads import Head, head_of
+from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece
+from swarmproof.protocols.http_parsing.heads import Head, head_of
 from swarmproof.users.http.reports import RequestReport
 
 # The client no longer uses these.

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from requests.cookies import create_cookie
 
 from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.users.http.cookies import Cookies
-from swarmproof.users.http.messages.heads import head_of
 
 START_S = 1_800_000_000
 # Nothing connects to these.

@@ -9,7 +9,7 @@ from httptools import HttpParserError, HttpResponseParser
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.users.http.messages.heads import Head, head_at, parse_with_llhttp
+from swarmproof.protocols.http_parsing.heads import Head, head_at, parse_with_llhttp
 from tests.users.http.test_reader import MOST, length, read, reader
 
 NAMES = (

@@ -10,7 +10,7 @@ from geventhttpclient.header import Headers
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.users.http.messages.heads import head_of
+from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.users.http.response import Response
 
 CHARSETS = {

@@ -10,8 +10,8 @@ from typing import Final
 
 from swarmproof.protocols.http2.compression import Field, encode_field, encode_name, encode_value
 from swarmproof.protocols.http2.fields import CONNECTION_FIELDS
-from swarmproof.users.http.messages.chunks import ChunkedBody, Piece
-from swarmproof.users.http.messages.heads import CHUNKED, REDIRECTS, Fields, Head, content_coding
+from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece
+from swarmproof.protocols.http_parsing.heads import CHUNKED, REDIRECTS, Fields, Head, content_coding
 
 #: The cache of encoded header lines is emptied when it is full, and keeps no long lines.
 _MAX_LINES: Final = 4_096

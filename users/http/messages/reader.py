@@ -1,8 +1,8 @@
 """Responses out of the bytes of one connection.
 
-Heads are parsed by `users.http.messages.heads` and chunked bodies by `users.http.messages.chunks`; what is left to do
-here is to count bytes. Responses come in the order of their requests, and name none: what the oldest request under way
-wants (no body, as HEAD; or a body in pieces) is asked of the pending map.
+`protocols.http_parsing` parses heads and chunked bodies; what is left to do here is to count bytes. Responses come in
+the order of their requests, and name none: what the oldest request under way wants (no body, as HEAD; or a body in
+pieces) is asked of the pending map.
 """
 
 from collections.abc import Sequence
@@ -15,10 +15,8 @@ from swarmproof.load.connections.session import Session
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
-from swarmproof.users.http.ids import echo_in
-from swarmproof.users.http.messages.chunks import ChunkedBody, Piece, only_chunk
-from swarmproof.users.http.messages.decoding import too_large
-from swarmproof.users.http.messages.heads import (
+from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece, only_chunk
+from swarmproof.protocols.http_parsing.heads import (
     CHUNKED,
     UNTIL_CLOSE,
     Head,
@@ -26,6 +24,8 @@ from swarmproof.users.http.messages.heads import (
     parse_with_llhttp,
     refuse_bare_line_feeds,
 )
+from swarmproof.users.http.ids import echo_in
+from swarmproof.users.http.messages.decoding import too_large
 from swarmproof.users.http.streams import Stream
 
 # No server writes so much of itself: it is not HTTP what comes there.

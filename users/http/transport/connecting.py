@@ -12,10 +12,10 @@ from gevent import GreenletExit
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.http_parsing.heads import head_of, refuse_bare_line_feeds
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.failures import Refused
-from swarmproof.users.http.messages.heads import head_of, refuse_bare_line_feeds
 from swarmproof.users.http.messages.reader import MAX_HEAD_BYTES
 
 if TYPE_CHECKING:
