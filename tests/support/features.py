@@ -80,6 +80,10 @@ FEATURES = {
     "Locust's HTTP users, outages, recovery": both(
         "ground_truth/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
     ),
+    "TLS of Locust's HTTP users": both(
+        "load/locust_adapter/connections/test_stock_clients.py::"
+        "test_untrusted_misnamed_and_expired_servers_are_refused_as_in_locust[shared]"
+    ),
     "event streams": (
         "ground_truth/streams/test_streams.py::test_counts_and_times_are_those_of_the_server[Ours-slowly-0]",
         "ground_truth/streams/test_streams.py::test_a_failed_stream_is_no_exception_of_the_script[Ours-cut]",

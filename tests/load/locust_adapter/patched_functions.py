@@ -15,7 +15,8 @@ import sys
 from pathlib import Path
 from types import FunctionType, MethodType
 
-import gevent.threadpool  # noqa: F401
+import gevent.ssl
+import gevent.threadpool
 
 
 def functions():
@@ -24,6 +25,7 @@ def functions():
     for name, module in list(sys.modules.items()):
         if inspect.ismodule(module) and name.split(".")[0] not in ("swarmproof", "locustfile", "__main__"):
             classes = [value for value in vars(module).values() if issubclass(type(value), type)]
+            classes.append(gevent.ssl.orig_SSLContext)  # gevent has removed it from `ssl`
             for owner in (module, *(value for value in classes if value.__module__ == name)):
                 found |= {(owner, key): plain(value) for key, value in vars(owner).items() if callable(plain(value))}
     return found

@@ -9,6 +9,7 @@ from types import ModuleType
 import pytest
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.connections.openssl import find_openssl
 
 WRAPPED = {
     "asyncio.base_events.BaseEventLoop": "create_task default_exception_handler",
@@ -21,7 +22,7 @@ WRAPPED = {
     "gevent.ssl.SSLSocket": "read send write",
     "gevent.subprocess.Popen": "__init__",
     "geventhttpclient.client.HTTPClient": "request",
-    "geventhttpclient.connectionpool.ConnectionPool": "get_socket release_socket",
+    "geventhttpclient.connectionpool.ConnectionPool": "_is_socket_alive get_socket release_socket",
     "geventhttpclient.response.HTTPSocketPoolResponse": "read readline",
     "http.client.HTTPConnection": "endheaders getresponse putrequest send",
     "http.client.HTTPResponse": "read read1 readinto readline",
@@ -52,6 +53,7 @@ WRAPPED = {
     "sys": "unraisablehook",
     "threading": "excepthook",
     "urllib3.connectionpool.HTTPConnectionPool": "urlopen",
+    "urllib3.connectionpool.HTTPSConnectionPool": "_new_conn",
     "urllib3.response.HTTPResponse": "_error_catcher",
     "urllib3.util.retry.Retry": "increment",
 }
@@ -71,6 +73,11 @@ SOMETIMES = {
     "locust.argument_parser.LocustArgumentParser": "error parse_known_args",
     "locust.argument_parser.LocustConfigParser": "parse",
 }
+WRAPPED |= (
+    {"gevent.ssl.SSLContext": "__new__ load_verify_locations set_default_verify_paths"}
+    if find_openssl()
+    else {"geventhttpclient.connectionpool": "init_ssl_context"}
+)
 SCRIPT = """
 import __main__, colorsys, functools, locust, swarmproof
 from swarmproof import Ledger, Resource, invariant

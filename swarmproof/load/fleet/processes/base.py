@@ -30,6 +30,7 @@ from swarmproof.load.fleet.recording.pending_checks import PendingChecks
 from swarmproof.load.fleet.recording.script_endings import note_iterations, watch_logged_errors
 from swarmproof.load.fleet.recording.script_exceptions import watch_user_code
 from swarmproof.load.fleet.recording.user_records import Loading
+from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
@@ -73,6 +74,8 @@ class RunExtension:
         self._recorded_run: RunDirectory | None = None
         #: Whether the current test is recorded; a plain load test is not.
         self.is_recording = False
+        if loading:
+            wrap_connections()
 
     def observe_users(self) -> None:
         """Record the requests and exceptions of all user classes from now on, not only those of our clients."""

@@ -1,0 +1,1 @@
+"""How the clients in a Locust process open and keep their connections."""

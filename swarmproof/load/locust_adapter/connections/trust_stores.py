@@ -1,0 +1,148 @@
+"""Parses each bundle of trusted certificates once in a process, instead of once for each TLS context.
+
+Locust's clients and scripts' factories load the system's bundle for each user or connection, which blocks the event
+loop for tens of milliseconds. The contexts stay separate, with their settings, sessions and client certificates. Those
+that have loaded the same bundles share one store. Nothing is ever loaded into a shared store: a context that loads
+more gets another one.
+"""
+
+import functools
+import os
+import ssl
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+import gevent.ssl
+
+from swarmproof.load.locust_adapter.connections.openssl import OpenSSL
+from swarmproof.load.locust_adapter.patches import Function, around
+
+#: How many bundles, and how many combinations of them, are kept. A system's bundle takes about 1 MB.
+_MAX_CACHED: Final = 32
+#: A context that loads more bundles gets a private store. Otherwise it would build a new one for each further bundle.
+_MAX_COMBINED: Final = 4
+
+_DEFAULTS: Final = ssl.get_default_verify_paths()
+#: Python's class, which has none of the wrappers below.
+_PlainContext: Final[type[ssl.SSLContext]] = gevent.ssl.SSLContext.__mro__[1]
+
+
+@dataclass(frozen=True)
+class _Source:
+    """What a context is asked to load. It includes the content of a file, because a script may rewrite that."""
+
+    path: str | None
+    #: Comparing is much faster than hashing.
+    content: bytes | str = field(hash=False)
+    #: For the system's defaults, the directories that OpenSSL searches during a handshake.
+    directories: str | None = None
+
+
+class _Bundle(NamedTuple):
+    parsed: ssl.SSLContext
+    directories: str | None
+
+
+@functools.lru_cache(_MAX_CACHED)
+def _parse(source: _Source) -> _Bundle | None:
+    """Return None if the source must be left to Python: it is invalid, or has revocation lists."""
+    context = _PlainContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        context.load_verify_locations(source.path, cadata=None if source.path else source.content)
+    except (OSError, TypeError, ValueError):
+        return None
+    return None if context.cert_store_stats()["crl"] else _Bundle(context, source.directories)
+
+
+def _file_bundle(path: Any, directories: str | None = None) -> _Bundle | None:
+    with suppress(OSError, TypeError, ValueError):
+        if (file := Path(path)).is_file():  # a pipe can be read only once
+            return _parse(_Source(os.fspath(path), file.read_bytes(), directories))
+    return None
+
+
+def _default_directories() -> str:
+    return os.environ.get(_DEFAULTS.openssl_capath_env, _DEFAULTS.openssl_capath)
+
+
+class TrustStores:
+    """Decides which store each context of this process has."""
+
+    def __init__(self, openssl: OpenSSL) -> None:
+        self._openssl = openssl
+        self._shared = functools.lru_cache(_MAX_CACHED)(self._build)
+        #: All that each context has loaded. A context that is missing has a private store.
+        self._loaded: WeakKeyDictionary[ssl.SSLContext, tuple[_Bundle, ...]] = WeakKeyDictionary()
+
+    def register(self, context: ssl.SSLContext) -> None:
+        """Note a new context, whose store is empty."""
+        self._loaded[context] = ()
+
+    def load(self, context: ssl.SSLContext, bundle: _Bundle) -> None:
+        loaded = self._loaded.get(context)
+        if loaded is None or len(loaded) >= _MAX_COMBINED:
+            self.make_private(context)
+            self._add(context, bundle)
+        elif bundle not in loaded:
+            self._openssl.share_store(self._shared((*loaded, bundle)), context)
+            self._loaded[context] = (*loaded, bundle)
+
+    def link(self, source: ssl.SSLContext, target: ssl.SSLContext) -> None:
+        """Give two contexts one private store, so that they trust the same whatever either of them loads."""
+        self.make_private(source)
+        self._openssl.share_store(source, target)
+        self._loaded.pop(target, None)
+
+    def make_private(self, context: ssl.SSLContext) -> None:
+        if loaded := self._loaded.get(context):
+            self._openssl.share_store(self._build(loaded), context)
+        self._loaded.pop(context, None)
+
+    def _build(self, bundles: tuple[_Bundle, ...]) -> ssl.SSLContext:
+        context = _PlainContext(ssl.PROTOCOL_TLS_CLIENT)
+        for bundle in bundles:
+            self._add(context, bundle)
+        return context
+
+    def _add(self, context: ssl.SSLContext, bundle: _Bundle) -> None:
+        self._openssl.copy_certificates(bundle.parsed, context)
+        if bundle.directories == _default_directories():
+            self._openssl.add_default_directories(context)
+        elif bundle.directories:  # the script has changed the variable since
+            _PlainContext.load_verify_locations(context, capath=bundle.directories)
+
+
+def share_trust_stores(openssl: OpenSSL) -> TrustStores:
+    """Wrap the methods of `SSLContext` that load trusted certificates. Call it once."""
+    stores = TrustStores(openssl)
+
+    @around(gevent.ssl.SSLContext, "__new__")
+    def create(original: Function, *arguments: Any, **named: Any) -> Any:
+        stores.register(context := original(*arguments, **named))
+        return context
+
+    @around(gevent.ssl.SSLContext, "load_verify_locations")
+    def load(original: Function, self: Any, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
+        bundle = None
+        if capath is None and cadata is None:
+            bundle = _file_bundle(cafile)
+        elif capath is None and cafile is None and isinstance(cadata, str | bytes):
+            bundle = _parse(_Source(None, cadata))
+        if bundle:
+            stores.load(self, bundle)
+        else:
+            stores.make_private(self)
+            original(self, cafile, capath, cadata)
+
+    @around(gevent.ssl.SSLContext, "set_default_verify_paths")
+    def load_defaults(original: Function, self: Any) -> None:
+        if bundle := _file_bundle(ssl.get_default_verify_paths().cafile, _default_directories()):
+            stores.load(self, bundle)
+        else:
+            stores.make_private(self)
+            original(self)
+
+    return stores

@@ -1,0 +1,142 @@
+"""What HTTP users verify, present and reuse: in plain Locust, with shared stores, and with a static OpenSSL."""
+
+import _ssl
+import functools
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ACCEPTED = "anonymous"
+PLAIN = pytest.param("plain", marks=pytest.mark.extended)
+WRAPPED = (pytest.param("shared", marks=pytest.mark.further), pytest.param("static", marks=pytest.mark.extended))
+CA_SETTINGS = """
+[ca]
+default_ca = tests
+[tests]
+database = index
+new_certs_dir = .
+rand_serial = yes
+default_md = sha256
+default_days = 2
+default_crl_days = 2
+copy_extensions = copy
+policy = names
+x509_extensions = identifiers
+[names]
+commonName = supplied
+[identifiers]
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid
+"""
+
+
+def write_certificates(folder):
+    """The system trusts `bundle.pem`. Only that has the intermediate certificate which completes Carl's chain."""
+
+    def openssl(arguments):
+        subprocess.run(["openssl", *arguments.split()], cwd=folder, check=True, capture_output=True, timeout=60)
+
+    def join(target, *names):
+        (folder / target).write_text("".join((folder / name).read_text() for name in names))
+
+    def issue(name, ca="ca", extension="subjectAltName=IP:127.0.0.1", dates=""):
+        openssl(f"{request} -subj /CN={name} -keyout {name}.key -out request -addext {extension}")
+        openssl(f"ca -config settings -batch -cert {ca}.pem -keyfile {ca}.key -in request -out {name}.crt {dates}")
+        join(f"{name}.pem", f"{name}.crt", f"{name}.key")
+
+    request, signs = "req -newkey ed25519 -nodes", "keyUsage=critical,keyCertSign,cRLSign"
+    (folder / "settings").write_text(CA_SETTINGS)
+    (folder / "index").touch()
+    for name in ("ca", "other-ca"):
+        openssl(f"{request} -x509 -subj /CN={name} -keyout {name}.key -out {name}.pem -addext {signs}")
+    for name in ("good", "ann", "bob"):
+        issue(name)
+    issue("untrusted", "other-ca")
+    issue("misnamed", extension="subjectAltName=DNS:elsewhere.test")
+    issue("expired", dates="-startdate 20200101000000Z -enddate 20200102000000Z")
+    issue("intermediate", extension=f"basicConstraints=critical,CA:TRUE -addext {signs}")
+    issue("carl", "intermediate")
+    for action in ("-revoke good.crt", "-gencrl -out crl.pem"):
+        openssl(f"ca -config settings -cert ca.pem -keyfile ca.key {action}")
+    join("bundle.pem", "ca.pem", "intermediate.crt")
+    (folder / "hashed").mkdir()
+    join("hashed/other-ca.pem", "other-ca.pem")
+    openssl("rehash hashed")
+
+
+@pytest.fixture(scope="module")
+def seen(tmp_path_factory):
+    write_certificates(folder := tmp_path_factory.mktemp("certificates"))
+    variables = {"SSL_CERT_FILE": "bundle.pem", "SSL_CERT_DIR": "absent", "OPENSSL_CONF": os.devnull, "no_proxy": "*"}
+    command = [sys.executable, "-P", "-Wignore", Path(__file__).with_name("scenario.py")]
+
+    @functools.cache
+    def run(mode):
+        return json.loads(
+            subprocess.check_output([*command, mode], cwd=folder, env=os.environ | variables, timeout=240)
+        )
+
+    return run
+
+
+@pytest.mark.parametrize("mode", [PLAIN, *WRAPPED])
+def test_untrusted_misnamed_and_expired_servers_are_refused_as_in_locust(seen, mode):
+    system = [ACCEPTED, "issuer", "mismatch", "expired"]
+    other = ["issuer", ACCEPTED, "issuer", "issuer"]
+    both = [ACCEPTED, ACCEPTED, "mismatch", "expired"]
+    assert seen(mode)["verification"] == {
+        "fast, insecure": [ACCEPTED] * 4,
+        "fast": system,
+        "fast, default directory": both,
+        "fast, factory": system,
+        "fast, factory, insecure": [ACCEPTED, "issuer", ACCEPTED, "expired"],
+        "fast, context from the import": both,
+        "ours, factory": system,
+        "verify=False": [ACCEPTED] * 4,
+        "verify=True": system,
+        "verify=file": other,
+        "verify=directory": other,
+        "REQUESTS_CA_BUNDLE": other,
+        "verify=True, cert": ["ann", *system[1:]],
+    }
+
+
+@pytest.mark.parametrize("mode", [PLAIN, *WRAPPED])
+def test_a_changed_context_affects_no_other_user(seen, mode):
+    ways = ("file", "data", "directory", "many files", "no verification")
+    trusting = {way: [ACCEPTED, "issuer", "issuer"] for way in ways}
+    assert seen(mode)["changes"] == trusting | {"revocation": ["revoked", ACCEPTED, ACCEPTED]}
+
+
+@pytest.mark.parametrize("mode", WRAPPED)
+def test_users_share_no_session_or_client_certificate(seen, mode):
+    assert list(seen(mode)["identities"].values()) == [["ann", "bob", "carl", "anonymous"]] * 5
+
+
+@pytest.mark.parametrize("mode", [PLAIN, *WRAPPED])
+def test_rewritten_and_invalid_files_are_treated_as_by_python(seen, mode):
+    files = seen(mode)["files"]
+    assert files["rewritten"] == [ACCEPTED, "issuer", ACCEPTED]
+    assert files["listed"] == ["ca", "intermediate", "other-ca"]
+    assert files["errors"] == ["TypeError", "FileNotFoundError", "SSLError", "TypeError", "ValueError", "TypeError"]
+
+
+@pytest.mark.parametrize("mode", [PLAIN, *WRAPPED])
+def test_a_further_user_parses_no_bundle(seen, mode):
+    loads = seen(mode)["loads"]
+    spared = {client for client, count in loads.items() if not count}
+    if mode == "plain":
+        assert not spared
+    elif mode == "static" or not hasattr(_ssl, "__file__"):
+        assert spared == {"fast, insecure"}
+    else:
+        assert spared == loads.keys()
+
+
+@pytest.mark.parametrize("mode", WRAPPED)
+def test_a_connection_with_a_high_descriptor_is_kept_until_the_server_closes_it(seen, mode):
+    assert seen(mode)["connections"] == [[0, 0, 0, 1]] * 2
