@@ -7,6 +7,7 @@ Give this checkout to see the remaining noise. Exit code 1 if a row is more than
 """
 
 import argparse
+import os
 import re
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from statistics import median
 from typing import Final
 
 from benchmarks import compare
-from benchmarks.http_traffic import traffic
+from benchmarks.http_traffic import tools, traffic
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 MAX_RATIO: Final = 1.03
@@ -54,7 +55,8 @@ def rows(seconds: int) -> dict[str, list[str]]:
 def cpu_us(arguments: list[str], checkout: Path) -> float:
     """Measure one row with the code and the benchmark of a checkout."""
     command = [str(checkout / ".venv/bin/python"), *arguments]
-    done = subprocess.run(command, cwd=checkout, capture_output=True, text=True, check=False)
+    environment = {**os.environ, "OPENSSL_CONF": tools.OPENSSL_CONF}  # older benchmarks default to the system's
+    done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)
     if done.returncode or not (cost := _COST.search(done.stdout + done.stderr)):
         sys.exit(f"the benchmark failed in {checkout}:\n{done.stderr[-2000:]}")
     return float(cost[1])

@@ -3,7 +3,8 @@
 A GET has its own URL and a bearer token, and gets a unique header and a JSON body of about 800 bytes, which the task
 checks. A POST adds a JSON body, a changing header, gzip and a new cookie each time. Large bodies are checked by their
 length and their end. The best case repeats one request for 64 bytes, and checks only the status. TLS is 1.3 with
-X25519, ECDSA and AES-128-GCM, without verification or resumption.
+X25519, ECDSA and AES-128-GCM, without verification or resumption. OpenSSL has its built-in settings unless
+`OPENSSL_CONF` is set: a system's may cost a second ClientHello, which k6 would not pay.
 
 swarmproof and Locust run the same locustfile, and k6 makes the same checks. Stock Locust has no open loop, so
 `constant_throughput` paces it. Each tool has one core; k6 needs more CPU with think time if it has both. After a warm-

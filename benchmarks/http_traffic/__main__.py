@@ -9,50 +9,41 @@ A failed check, or a request count that differs from nginx's, ends the benchmark
 
 import argparse
 import json
-import resource
-import shutil
-import signal
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
-from benchmarks.http_traffic import many_users, nginx
+from benchmarks.http_traffic import many_users
+from benchmarks.http_traffic.command_line import MOST_FILES, benchmarking, some_of
 from benchmarks.http_traffic.measure import Cost, cost
 from benchmarks.http_traffic.tables import costs_table, footprints_table
-from benchmarks.http_traffic.tools import LIMIT_S, TITLES, Tool
-from benchmarks.http_traffic.traffic import ROWS, InvalidRun
+from benchmarks.http_traffic.tools import LIMIT_S, TITLES, Tool, find
+from benchmarks.http_traffic.traffic import ROWS
 
 
 def main() -> None:
-    most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    arguments = _arguments(most_files)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the temporary folder is removed
-    try:
-        _find(nginx.PROGRAM)
+    arguments = _arguments()
+    with benchmarking():
         tools = [
             Tool(
                 name,
-                _find(name if name in ("k6", "wrk") else arguments.python),
+                find(name if name in ("k6", "wrk") else arguments.python),
                 profile=arguments.profile and name == "swarmproof",
                 pinned=not arguments.all_cores,
             )
             for name in arguments.tools or (many_users.TOOLS if arguments.many_users else TITLES)
         ]
         runs = (_compare_footprints if arguments.many_users else _compare_costs)(tools, arguments)
-    except InvalidRun as problem:
-        print(problem, file=sys.stderr)
-        sys.exit(2)
     if arguments.json:
         arguments.json.write_text(json.dumps(runs, indent=1) + "\n", encoding="utf-8")
 
 
-def _arguments(most_files: int) -> argparse.Namespace:
+def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     mode = parser.add_mutually_exclusive_group()
-    mode.add_argument("--rows", type=_some_of(ROWS), default=list(ROWS), help=",".join(ROWS))
+    mode.add_argument("--rows", type=some_of(ROWS), default=list(ROWS), help=",".join(ROWS))
     mode.add_argument("--many-users", type=int, metavar="N", help="memory, ramp-up and added latency of N TLS users")
-    parser.add_argument("--tools", type=_some_of(TITLES), help=",".join(TITLES))
+    parser.add_argument("--tools", type=some_of(TITLES), help=",".join(TITLES))
     parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
     parser.add_argument("--rounds", type=int, default=3, help="runs of each tool on each row (default: 3)")
     parser.add_argument("--all-cores", action="store_true", help="do not confine the tools to one core")
@@ -63,8 +54,8 @@ def _arguments(most_files: int) -> argparse.Namespace:
     if arguments.rounds < 1 or not 0 < arguments.seconds <= LIMIT_S / 2:
         parser.error(f"--rounds must be at least 1, and --seconds above 0 and at most {LIMIT_S // 2}")
     if arguments.many_users is not None:
-        if not 1 < arguments.many_users <= most_files * 0.8:
-            parser.error(f"--many-users must be at least 2, and at most 80 % of `ulimit -Hn` ({most_files})")
+        if not 1 < arguments.many_users <= MOST_FILES * 0.8:
+            parser.error(f"--many-users must be at least 2, and at most 80 % of `ulimit -Hn` ({MOST_FILES})")
         if arguments.profile or not set(arguments.tools or ()) <= set(many_users.TOOLS):
             parser.error("--many-users measures only swarmproof and k6, without --profile")
     return arguments
@@ -97,23 +88,6 @@ def _compare_costs(tools: Sequence[Tool], arguments: argparse.Namespace) -> list
                     print(f"round {number}, {row}, {tool.name}: {figures}", file=sys.stderr)
     print(costs_table(results))
     return runs
-
-
-def _some_of(known: Collection[str]) -> Callable[[str], list[str]]:
-    def parse(text: str) -> list[str]:
-        names = list(dict.fromkeys(text.split(",")))
-        if not set(names) <= set(known):
-            raise argparse.ArgumentTypeError(f"choose from {','.join(known)}")
-        return names
-
-    return parse
-
-
-def _find(program: str) -> str:
-    path = shutil.which(program)
-    if path is None:
-        raise InvalidRun(f"{program} was not found on PATH. Debian has nginx and wrk, conda-forge has k6; see --tools")
-    return str(Path(path).absolute())
 
 
 if __name__ == "__main__":

@@ -97,6 +97,7 @@ export function handleSummary({ metrics }) {
   // A request whose task raised an exception has no check.
   const requests = __ENV.TRAFFIC_TASK === "identical" ? value("http_reqs", "count") : value("checks", "passes");
   const failures = value("checks", "fails") + value("http_req_failed", "passes");
+  const dropped = value("dropped_iterations", "count");
   const times = { p50_ms: value("steady", "med"), p99_ms: value("steady", "p(99)") };
-  return { "summary.json": JSON.stringify([{ num_requests: requests, num_failures: failures, ...times }]) };
+  return { "summary.json": JSON.stringify([{ num_requests: requests, num_failures: failures, dropped, ...times }]) };
 }

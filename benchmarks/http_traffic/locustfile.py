@@ -4,14 +4,22 @@ import importlib
 import os
 import random
 import time
+from pathlib import Path
 from typing import Any
 
-from locust import constant, constant_throughput
+import gevent
+from locust import constant, constant_throughput, events
 
 _module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
 Client: Any = getattr(importlib.import_module(_module), _name)
 if os.environ["TRAFFIC_TIMED"] == "True":
     from swarmproof.load.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
+TASK = os.environ["TRAFFIC_TASK"]
+if TASK == "ledger":
+    from swarmproof import Ledger
+
+    orders = Ledger("orders", read=lambda client: [])  # nginx stores nothing, and only the writes are measured
+FOLDER = Path(os.environ["TRAFFIC_FOLDER"])
 THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 # Stock Locust has no open loop; pacing each user is the closest to it.
 USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0
@@ -29,9 +37,9 @@ def get(user: "Shopper") -> None:
             response.failure("wrong item")
 
 
-def post(user: "Shopper") -> None:
+def post(user: "Shopper", ref: str = "") -> None:
     number = random.getrandbits(30)
-    key = f"order-{number}"
+    key = ref or f"order-{number}"
     with user.client.post(
         f"/api/carts/{number}",
         json={"cart": number, "lines": [{"sku": number % 9973, "quantity": 2}], "note": "x" * (number % 200)},
@@ -44,6 +52,43 @@ def post(user: "Shopper") -> None:
             response.failure("wrong cart")
         else:
             user.cookie = cart["trace"]
+
+
+def ledger(user: "Shopper") -> None:
+    with orders.write() as ref:
+        post(user, ref)
+
+
+def session(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.request(
+        "POST" if number % 2 else "GET",
+        "/api/search",
+        params={"id": number, "q": f"oak table {number % 89}", "page": number % 97},
+        json={"filters": [{"sku": number % 9973}], "note": "x" * (number % 200)} if number % 2 else None,
+        name="/api/search",
+        catch_response=True,
+    ) as response:
+        found = response.json() if response.status_code == 200 else None
+        if found is None or found["id"] != number or found["session"] != user.cookie:
+            response.failure("wrong result")
+
+
+def repeated(user: "Shopper") -> None:
+    number = random.getrandbits(30)
+    with user.client.get(f"/api/pages/{number}", name="/api/pages/:id", catch_response=True) as response:
+        if response.headers.get("Vary") != "Origin, Cookie" or response.json()["id"] != number:
+            response.failure("wrong page")
+
+
+def auth(user: "Shopper") -> None:
+    number, name = random.getrandbits(30), user.token[-8:]
+    with user.client.get(
+        f"/api/accounts/{number}", auth=(name, user.token[-24:]), name="/api/accounts/:id", catch_response=True
+    ) as response:
+        account = response.json() if response.status_code == 200 else None
+        if account is None or account["id"] != number or account["user"] != name:
+            response.failure("wrong account")
 
 
 def download(user: "Shopper") -> None:
@@ -80,7 +125,7 @@ def identical(user: "Shopper") -> None:
 class Shopper(Client):  # type: ignore[misc]
     """One connection, one token, one cookie jar."""
 
-    tasks = [globals()[os.environ["TRAFFIC_TASK"]]]  # noqa: RUF012
+    tasks = [globals()[TASK]]  # noqa: RUF012
     http2 = os.environ["TRAFFIC_LISTENER"] == "http2"
     wait_time = constant_throughput(USER_RATE) if USER_RATE else constant(THINK_S)
 
@@ -88,10 +133,27 @@ class Shopper(Client):  # type: ignore[misc]
         self.token = f"Bearer {os.urandom(60).hex()}"
         self.cookie = ""
         if _name == "HttpUser":
-            self.client.verify = False
+            self.client.verify = str(FOLDER / "bundle.pem") if os.environ["TRAFFIC_VERIFIED"] == "True" else False
+        if TASK == "session":
+            self.cookie = self.client.post("/api/login", json={"token": self.token}).json()["session"]
         # Users that stay in step would send in bursts, which is cheaper than real traffic.
         if THINK_S:
             get(self)
             time.sleep((1 + random.random()) * THINK_S)
         elif USER_RATE:
             time.sleep(random.random() / USER_RATE)
+
+
+def follow_steps(runner: Any) -> None:
+    """Start as many users as the file "users" asks for. A load shape would react up to a second later."""
+    order = FOLDER / "users"
+    while True:
+        time.sleep(0.1)
+        if order.exists():
+            users = int(order.read_bytes())
+            order.unlink()
+            runner.start(users, spawn_rate=users)
+
+
+if os.environ["TRAFFIC_STEPPED"] == "True":
+    events.test_start.add_listener(lambda environment, **_: gevent.spawn(follow_steps, environment.runner))

@@ -1,14 +1,17 @@
 """One run of one tool. CPU time comes from the kernel and the number of requests from nginx, for all tools alike."""
 
 import json
+import os
 import signal
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
+
+import psutil
 
 from benchmarks.cores import FIRST
 from benchmarks.http_traffic.nginx import Counters, Nginx, child, serving
@@ -50,14 +53,45 @@ class Run(NamedTuple):
         status = Path(f"/proc/{self.process.pid}/status").read_text(encoding="utf-8")
         return int(status.partition("VmHWM:")[2].split()[0])
 
+    def cpu_s(self) -> dict[int, float]:
+        """Return the CPU time of each of the tool's processes, by pid."""
+        times = {}
+        for pid in (self.process.pid, *(other.pid for other in _descendants(self.process))):
+            with suppress(OSError):  # the process has ended
+                times[pid] = time.clock_gettime(~pid << 3 | 2)  # Linux's clock_getcpuclockid: user and system time
+        return times
+
+    def cpu_s_since(self, before: dict[int, float]) -> float:
+        return sum(cpu_s - before.get(pid, 0) for pid, cpu_s in self.cpu_s().items())
+
+    def is_idle(self) -> bool:
+        """Whether none of the tool's processes is running or waiting for a core."""
+        with suppress(psutil.NoSuchProcess):
+            processes = [psutil.Process(self.process.pid), *_descendants(self.process)]
+            return all(process.status() != psutil.STATUS_RUNNING for process in processes)
+        return False
+
     def window(self, seconds: float) -> Cost:
         """The cost of the requests of the next seconds."""
-        clock = ~self.process.pid << 3 | 2  # Linux's clock_getcpuclockid: all threads, user and system, in ns
-        before, cpu_s, start = self.server.counters().requests, time.clock_gettime(clock), time.monotonic()
+        cpu_s, before, start = self.cpu_s(), self.server.counters().requests, time.monotonic()
         time.sleep(seconds)
         self.wait_until(lambda seen: seen.requests > before)
-        requests = self.server.counters().requests - before
-        return Cost((time.clock_gettime(clock) - cpu_s) / requests * 1e6, requests / (time.monotonic() - start))
+        spent_s, requests = self.cpu_s_since(cpu_s), self.server.counters().requests - before
+        return Cost(spent_s / requests * 1e6, requests / (time.monotonic() - start))
+
+    @contextmanager
+    def profiled(self) -> Iterator[None]:
+        """Run sampler.py during the block, if the tool has loaded it."""
+        pid_file = self.server.folder / "sampler.pid"
+        if pid := int(pid_file.read_bytes()) if pid_file.exists() else None:
+            os.kill(pid, signal.SIGUSR1)
+        yield
+        if pid:
+            os.kill(pid, signal.SIGUSR2)
+
+
+def _descendants(process: "subprocess.Popen[bytes]") -> list[psutil.Process]:
+    return list(psutil.Process(process.pid).children(recursive=True)) if process.poll() is None else []
 
 
 @contextmanager
@@ -79,11 +113,17 @@ def running(tool: Tool, traffic: Traffic, server: Nginx) -> Iterator[Run]:
             entries = json.loads(summary.read_bytes())
             requests, failures = (sum(entry[key] for entry in entries) for key in ("num_requests", "num_failures"))
             check_counts(traffic, requests, failures, server.counters())
-            if exit_code != tool.exit_code:
+            if exit_code not in tool.exit_codes:
                 raise InvalidRun(f"exit code {exit_code}")
         except (InvalidRun, subprocess.TimeoutExpired) as problem:
             last_lines = log.read_text(encoding="utf-8", errors="replace")[-3_000:]
             raise InvalidRun(f"{tool.name}, {traffic.title}: {problem}\n{last_lines}") from None
+        finally:
+            for descendant in _descendants(process):  # they would write into the folder while it is removed
+                with suppress(psutil.NoSuchProcess):
+                    descendant.kill()
+    if tool.profile:
+        print((server.folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
 
 
 def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters) -> None:
@@ -92,21 +132,14 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
         raise InvalidRun(f"{failures} failures")
     if not 0 <= seen.requests - requests * traffic.hops <= traffic.users * traffic.hops:
         raise InvalidRun(f"the tool counted {requests} requests, nginx {seen.requests}")
-    # wrk opens one more connection to test the address.
-    if seen.connections < requests if traffic.listener == "closing" else seen.connections > traffic.users + 1:
+    most = traffic.users + 1 + traffic.reconnects * seen.requests  # wrk opens one connection to test the address
+    if seen.connections < requests if traffic.listener == "closing" else seen.connections > most:
         raise InvalidRun(f"{seen.connections} connections for {traffic.users} users and {requests} requests")
 
 
 def cost(tool: Tool, traffic: Traffic, seconds: float) -> Cost:
     """Measures after all users have connected and warmed up."""
-    with serving(traffic) as server:
-        with running(tool, traffic, server) as run:
-            run.warm_up(traffic)
-            if tool.profile:
-                run.process.send_signal(signal.SIGUSR1)
-            measured = run.window(seconds)
-            if tool.profile:
-                run.process.send_signal(signal.SIGUSR2)
-        if tool.profile:
-            print((server.folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
-        return measured
+    with serving(traffic) as server, running(tool, traffic, server) as run:
+        run.warm_up(traffic)
+        with run.profiled():
+            return run.window(seconds)

@@ -17,6 +17,8 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+import certifi
+
 from benchmarks.cores import LAST, on_cores
 from benchmarks.http_traffic.traffic import InvalidRun, Traffic
 
@@ -28,6 +30,8 @@ _TIMING: Final = """
     if (-f $document_root/measuring) { set $measuring yes; }
     add_header X-Measuring $measuring;
 """
+_FLUSH_MS: Final = 100
+_LOGGING: Final = f"access_log requests.log chosen buffer=64k flush={_FLUSH_MS}ms;"
 _PR_SET_PDEATHSIG: Final = 1
 
 
@@ -55,6 +59,11 @@ class Nginx:
         _, accepted, _, requests, *_ = map(int, re.findall(rb"\d+", self._status.getresponse().read()))
         self._own_requests += 1
         return Counters(accepted - 1, requests - self._own_requests)
+
+    def log(self) -> list[str]:
+        """Return the complete lines of `Traffic.logged`, once nginx has had time to flush them."""
+        time.sleep(2 * _FLUSH_MS / 1000)
+        return (self.folder / "requests.log").read_text(encoding="ascii").split("\n")[:-1]
 
     def disconnect(self) -> None:
         self._status.close()
@@ -84,8 +93,11 @@ def serving(traffic: Traffic) -> Iterator[Nginx]:
     with tempfile.TemporaryDirectory(prefix="http-traffic-") as name:
         folder, ports = Path(name), free_ports("plain", "tls", "closing", "http2")
         # nginx closes idle connections when fewer than a sixteenth of its slots are free.
-        slots, timing = traffic.users * 9 // 8 + 256, _TIMING if traffic.timed else ""
-        _write_files(folder, {**ports, "connections": slots, "details": details(), "timing": timing})
+        slots = traffic.users * 9 // 8 + 256
+        timing = _TIMING if traffic.timed else _LOGGING if traffic.logged else ""
+        _write_files(
+            folder, {**ports, "connections": slots, "details": details(), "timing": timing, "logged": traffic.logged}
+        )
         with child([PROGRAM, "-p", name, "-c", "nginx.conf", "-e", "stderr"], LAST) as process:
             deadline = time.monotonic() + 30
             while not (folder / "nginx.pid").exists():  # written once it listens
@@ -112,8 +124,10 @@ def _write_files(folder: Path, settings: dict[str, object]) -> None:
     for digit in range(10):
         (folder / f"file{digit}").write_bytes(os.urandom(995_000 + digit * 1_000) + b"%d" % digit)
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
-    command += ["-subj", "/CN=benchmark", "-keyout", "key.pem", "-out", "cert.pem"]
+    command += ["-subj", "/CN=benchmark", "-addext", "subjectAltName=IP:127.0.0.1"]
+    command += ["-keyout", "key.pem", "-out", "cert.pem"]
     subprocess.run(command, cwd=folder, check=True, capture_output=True, timeout=60)
+    (folder / "bundle.pem").write_bytes(Path(certifi.where()).read_bytes() + (folder / "cert.pem").read_bytes())
 
 
 def details() -> str:

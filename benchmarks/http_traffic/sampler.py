@@ -4,12 +4,14 @@ cProfile loses track at greenlet switches, and overstates short functions. Here 
 """
 
 import atexit
+import os
 import signal
 import time
 from collections import Counter
 from pathlib import Path
 from types import CodeType, FrameType
 
+_FOLDER = Path(os.environ.get("TRAFFIC_FOLDER", "."))
 _INTERVAL_S = 0.0005
 _own: Counter[CodeType] = Counter()
 _inclusive: Counter[CodeType] = Counter()
@@ -43,10 +45,11 @@ def _write() -> None:
     text += [f"{ns / total:6.1%} {_inclusive[code] / total:6.1%}  {name(code)}" for code, ns in _own.most_common(45)]
     text += ["   own  line"]
     text += [f"{ns / total:6.1%}  {name(code)}:{line}" for (code, line), ns in _lines.most_common(20)]
-    Path("profile.txt").write_text("\n".join(text), encoding="utf-8")
+    (_FOLDER / "profile.txt").write_text("\n".join(text), encoding="utf-8")
 
 
 signal.signal(signal.SIGALRM, _sample)
 signal.signal(signal.SIGUSR1, _schedule)
-signal.signal(signal.SIGUSR2, lambda *_: signal.signal(signal.SIGALRM, signal.SIG_IGN))
+signal.signal(signal.SIGUSR2, lambda *_: signal.signal(signal.SIGALRM, lambda *_: None))
 atexit.register(_write)
+(_FOLDER / "sampler.pid").write_text(str(os.getpid()), encoding="ascii")

@@ -34,7 +34,7 @@ def costs_table(results: Mapping[str, Mapping[str, Sequence[Cost]]]) -> str:
         ]
         for name, row in results.items()
     ]
-    return _table(["CPU µs per request", *(TITLES[tool] for tool in tools), *(f"x {tool}" for tool in rivals)], lines)
+    return table(["CPU µs per request", *(TITLES[tool] for tool in tools), *(f"x {tool}" for tool in rivals)], lines)
 
 
 def footprints_table(users: int, results: Mapping[str, Sequence[Footprint]]) -> str:
@@ -46,7 +46,7 @@ def footprints_table(users: int, results: Mapping[str, Sequence[Footprint]]) -> 
         comparable = "swarmproof" in values and values.get("k6") and not field.startswith("delay")
         ratio = f"{values['swarmproof'] / values['k6']:.2f}" if comparable else "-"
         lines.append([title, *(f"{value:z,.{decimals}f}" for value in values.values()), ratio])
-    return _table([f"{users:,} users", *results, "x k6"], lines)
+    return table([f"{users:,} users", *results, "x k6"], lines)
 
 
 def _cpu(traffic: Traffic, costs: Sequence[Cost]) -> str:
@@ -57,10 +57,13 @@ def _cpu(traffic: Traffic, costs: Sequence[Cost]) -> str:
 
 def _ratio(ours: Sequence[Cost], theirs: Sequence[Cost]) -> str:
     """Runs are compared within their round, because a shared machine changes its speed."""
-    ratios = [our.cpu_us / their.cpu_us for our, their in zip(ours, theirs, strict=True)]
+    return median_and_range([our.cpu_us / their.cpu_us for our, their in zip(ours, theirs, strict=True)])
+
+
+def median_and_range(ratios: Sequence[float]) -> str:
     return f"{median(ratios):.2f}" + (f" ({min(ratios):.2f} to {max(ratios):.2f})" if len(ratios) > 1 else "")
 
 
-def _table(head: Sequence[str], lines: Sequence[Sequence[str]]) -> str:
+def table(head: Sequence[str], lines: Sequence[Sequence[str]]) -> str:
     first, *rest = (f"| {' | '.join(cells)} |" for cells in (head, *lines))
     return "\n".join([first, "|---" * len(head) + "|", *rest])

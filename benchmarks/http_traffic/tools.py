@@ -1,13 +1,16 @@
 """How each tool is started. All stop at a signal, and leave their counts in summary.json in Locust's format."""
 
 import os
+import shutil
 import signal
+import ssl
 import sys
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.http_traffic.nginx import Nginx
-from benchmarks.http_traffic.traffic import Traffic
+from benchmarks.http_traffic.traffic import InvalidRun, Traffic
+from swarmproof.core.exit_codes import EXIT_UNKNOWN
 
 HERE: Final = Path(__file__).resolve().parent
 TITLES: Final = {
@@ -24,6 +27,16 @@ _CLIENTS: Final = {
 }
 #: No tool runs longer than this, even if nobody stops it.
 LIMIT_S: Final = 600
+OPENSSL_CONF: Final = os.environ.get("OPENSSL_CONF", os.devnull)
+OPENSSL: Final = " ".join(ssl.OPENSSL_VERSION.split()[:2])
+
+
+def find(program: str) -> str:
+    """Return the absolute path of a program, or raise InvalidRun."""
+    path = shutil.which(program)
+    if path is None:
+        raise InvalidRun(f"{program} was not found on PATH. Debian has nginx and wrk, and conda-forge has k6")
+    return str(Path(path).absolute())
 
 
 class Tool(NamedTuple):
@@ -34,6 +47,12 @@ class Tool(NamedTuple):
     profile: bool = False
     #: Whether it is confined to the first core.
     pinned: bool = True
+    #: Whether the locustfile runs under `swarmproof run`, instead of `locust`.
+    supervised: bool = False
+    #: Further arguments of either command.
+    options: tuple[str, ...] = ()
+    #: By how many percent k6's heap grows between two collections.
+    gogc: int = 100
 
     def can_send(self, traffic: Traffic) -> bool:
         if traffic.listener == "http2":
@@ -42,23 +61,24 @@ class Tool(NamedTuple):
 
     @property
     def stop_signal(self) -> int:
-        """SIGINT would raise KeyboardInterrupt in the middle of a Locust task."""
-        return signal.SIGINT if self.name == "wrk" else signal.SIGTERM
+        """SIGINT would raise KeyboardInterrupt in the middle of a Locust task. A supervisor stops cleanly on it."""
+        return signal.SIGINT if self.name == "wrk" or self.supervised else signal.SIGTERM
 
     @property
-    def exit_code(self) -> int:
-        """After the signal, when nothing failed."""
-        return 105 if self.name == "k6" else 0
+    def exit_codes(self) -> tuple[int, ...]:
+        """After the signal, when nothing failed. The verdict is UNKNOWN under overload or with a ledger."""
+        return (105,) if self.name == "k6" else (0, EXIT_UNKNOWN) if self.supervised else (0,)
 
     def command(self, traffic: Traffic, server: Nginx) -> list[str]:
-        url, users = server.url(traffic.listener), str(traffic.users)
+        url, users = server.url(traffic.listener), str(1 if traffic.stepped else traffic.users)
         if self.name == "k6":
-            return [self.program, "run", "--no-usage-report", "--quiet", "--address=", str(HERE / "k6.js")]
+            return [find(self.program), "run", "--no-usage-report", "--quiet", "--address=", str(HERE / "k6.js")]
         if self.name == "wrk":
             return [self.program, "-t1", f"-c{users}", f"-d{LIMIT_S}", "--timeout=60", f"-s{HERE / 'wrk.lua'}", url]
         files = f"{HERE / 'locustfile.py'}" + (f",{HERE / 'sampler.py'}" if self.profile else "")
-        command = [self.program, "-m", "locust", "-f", files, "--headless", "--only-summary", "--json-file", "summary"]
-        command += ["--host", url, "-u", users, "-r", users, "-t", str(LIMIT_S)]
+        command = [self.program, "-m", *(("swarmproof", "run") if self.supervised else ("locust", "--headless"))]
+        command += ["-f", files, "--only-summary", "--json-file", str(server.folder / "summary"), *self.options]
+        command += ["--host", url, "-u", users, "-r", users, "-t", f"{LIMIT_S}s"]
         if traffic.rate and self.name == "swarmproof":
             command += ["--rate", str(traffic.rate)]
         if traffic.timed:
@@ -68,11 +88,12 @@ class Tool(NamedTuple):
     def environment(self, traffic: Traffic, server: Nginx) -> dict[str, str]:
         """Almost nothing is inherited: proxies and LOCUST_ or K6_ settings would change what is measured."""
         return {
-            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH", "OPENSSL_CONF") if name in os.environ},
+            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ},
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
-            # HttpUser would load the system's CA certificates for each connection, though it verifies nothing.
-            "SSL_CERT_FILE": str(server.folder / "cert.pem"),
+            "OPENSSL_CONF": OPENSSL_CONF,
+            "GOGC": str(self.gogc),
+            "TRAFFIC_FOLDER": str(server.folder),
             "TRAFFIC_CLIENT": _CLIENTS.get(self.name, ""),
             "TRAFFIC_HOST": server.url(traffic.listener),
             "TRAFFIC_LIMIT_S": str(LIMIT_S),

@@ -11,7 +11,7 @@ class Traffic(NamedTuple):
     """What every tool is asked to send."""
 
     title: str
-    #: A function of this name is in locustfile.py, k6.js and, except for `redirect`, wrk.lua.
+    #: A function of this name is in locustfile.py, and in k6.js and wrk.lua if these tools send the row.
     task: str = "get"
     #: One of nginx's listeners: plain, tls, closing (TLS without keep-alive), or http2 (TLS; it refuses HTTP/1.1).
     listener: str = "tls"
@@ -23,6 +23,14 @@ class Traffic(NamedTuple):
     timed: bool = False
     #: The requests that nginx sees for one that the tool counts.
     hops: int = 1
+    #: The variables that nginx logs for each `get`, if the row is not `timed`.
+    logged: str = ""
+    #: Whether `users` is only a maximum: one user starts, and the file "users" raises the number.
+    stepped: bool = False
+    #: Whether HttpUser verifies the server, with certifi's bundle plus nginx's certificate.
+    verified: bool = False
+    #: The share of requests that may open a further connection without making the run invalid.
+    reconnects: float = 0.0
 
     @property
     def intended_rate(self) -> float:

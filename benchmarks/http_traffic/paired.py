@@ -1,0 +1,210 @@
+"""What stock scripts and ledgers cost under `swarmproof run`, each as a ratio to a peer. Linux only.
+
+    python -m benchmarks.http_traffic.paired
+    python -m benchmarks.http_traffic.paired --rows ledger,recording --rounds 2 --profile
+
+Both sides of a row run at the same time on one core, each against a separate nginx, so a change of the machine's speed
+affects both. CPU time includes the supervisor. Exit code 1 if a row misses its budget, and 2 if a run is invalid.
+"""
+
+import argparse
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from statistics import median
+from typing import Final, NamedTuple
+
+from benchmarks.http_traffic.command_line import MOST_FILES, benchmarking, some_of
+from benchmarks.http_traffic.measure import Run, running
+from benchmarks.http_traffic.nginx import serving
+from benchmarks.http_traffic.tables import median_and_range, table
+from benchmarks.http_traffic.tools import LIMIT_S, OPENSSL, Tool
+from benchmarks.http_traffic.traffic import ROWS, InvalidRun, Traffic
+
+#: Enough users in a round that the CPU time of an idle process does not matter.
+STARTED_USERS: Final = 300
+#: A supervisor is still working when the first requests arrive.
+_SETTLE_S: Final = 1.0
+
+Side = tuple[Tool, Traffic]
+#: Our figure and the peer's, for each round.
+Rounds = list[tuple[float, ...]]
+
+
+class Size(NamedTuple):
+    rounds: int
+    seconds: float
+    users: int
+
+
+def request_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
+    """Measure the CPU time of a request."""
+    with _together(sides) as runs:
+        for run, (_, traffic) in zip(runs, sides, strict=True):
+            run.warm_up(traffic)
+        return _rounds(runs, size, lambda run: run.window(size.seconds).cpu_us)
+
+
+def start_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
+    """Measure the CPU time to create a user, connect it and send its first request. The first user is left out."""
+    users = 1 + size.rounds * STARTED_USERS
+    idle = [(tool, traffic._replace(users=users, think_s=LIMIT_S, stepped=True)) for tool, traffic in sides]
+    with _together(idle) as runs:
+        for run in runs:
+            run.wait_until(lambda seen: seen.requests > 0)
+        return _rounds(runs, size, _add_users)
+
+
+def connections(sides: Sequence[Side], size: Size) -> Rounds:
+    """Count the connections and the users in nginx's log, once every user has sent a request after a pause."""
+    ((tool, traffic),) = sides
+    traffic = traffic._replace(users=size.users, think_s=3, reconnects=1, logged="$connection $http_authorization")
+    with _together([(tool, traffic)]) as (run,), run.profiled():
+        run.wait_until(lambda seen: seen.requests >= 2 * size.users and read_log(run.server.log())[1] == size.users)
+        return [read_log(run.server.log())]
+
+
+def read_log(lines: Sequence[str]) -> tuple[int, int]:
+    """Return the number of connections, and of users with more than one request. A token identifies a user."""
+    entries = [line.split(maxsplit=1) for line in lines]
+    requests = Counter(token for _, token in entries)
+    return len({connection for connection, _ in entries}), sum(count > 1 for count in requests.values())
+
+
+@contextmanager
+def _together(sides: Sequence[Side]) -> Iterator[list[Run]]:
+    with ExitStack() as stack:
+        yield [
+            stack.enter_context(running(tool, traffic, stack.enter_context(serving(traffic))))
+            for tool, traffic in sides
+        ]
+
+
+def _rounds(runs: Sequence[Run], size: Size, measure: Callable[[Run], float]) -> Rounds:
+    time.sleep(_SETTLE_S)
+    with runs[0].profiled(), ThreadPoolExecutor(len(runs)) as pool:
+        return [tuple(pool.map(measure, runs)) for _ in range(size.rounds)]
+
+
+def _add_users(run: Run) -> float:
+    users, before = run.server.counters().requests + STARTED_USERS, run.cpu_s()
+    draft = run.server.folder / "users.new"
+    draft.write_text(str(users), encoding="ascii")
+    draft.replace(draft.with_name("users"))
+    run.wait_until(lambda seen: seen.requests >= users)
+    run.wait_until(lambda _: run.is_idle())  # nginx has answered, but the users have yet to read the responses
+    return run.cpu_s_since(before) / STARTED_USERS * 1e6
+
+
+class Pair(NamedTuple):
+    """A row. The first side is ours, and `budget` is the highest acceptable ratio."""
+
+    title: str
+    peer: str
+    budget: float | None
+    sides: Sequence[Side]
+    measure: Callable[[Sequence[Side], Size], Rounds] = request_cpu_us
+
+
+_OURS, _FASTHTTP, _HTTPUSER = (Tool(name, supervised=True) for name in ("swarmproof", "fasthttp", "httpuser"))
+_K6: Final = Tool("k6", "k6")
+_GET, _POST, _CONNECT = ROWS["tls"], ROWS["post"], ROWS["connect"]
+# On a shared core, k6 now and then gives up a connection after a POST.
+_K6_POST: Final = _POST._replace(reconnects=0.005)
+_LEDGER: Final = Traffic("a ledger's write", task="ledger")
+
+
+def _start(client: str, tool: Tool, traffic: Traffic = _GET) -> Pair:
+    return Pair(f"starting {client}, µs", "our client", 2, [(tool, traffic), (_OURS, _GET)], start_cpu_us)
+
+
+def _keep(client: str, tool: Tool) -> Pair:
+    return Pair(f"connections of stock {client}", "users", 1, [(tool, _GET)], connections)
+
+
+def _fast(traffic: Traffic, budget: float = 0.5) -> Pair:
+    peer, plain = ("plain Locust, no ledger", _POST) if traffic is _LEDGER else ("plain Locust", traffic)
+    sides = [(_HTTPUSER._replace(options=("--fast-requests",)), traffic), (Tool("httpuser"), plain)]
+    return Pair(f"`--fast-requests`: {traffic.title}, µs", peer, budget, sides)
+
+
+def _ledger(client: str, tool: Tool) -> Pair:
+    return Pair(f"a ledger's write with stock {client}, µs", "no ledger", 4 / 3, [(tool, _LEDGER), (tool, _POST)])
+
+
+PAIRS: Final = {
+    "start-fasthttp": _start("a stock FastHttpUser", _FASTHTTP),
+    "start-httpuser": _start("a stock HttpUser", _HTTPUSER),
+    "start-verified": _start("a stock HttpUser that verifies", _HTTPUSER, _GET._replace(verified=True)),
+    "keep-fasthttp": _keep("FastHttpUser", _FASTHTTP),
+    "keep-httpuser": _keep("HttpUser", _HTTPUSER),
+    "fast-session": _fast(Traffic("login cookie, params and JSON", task="session"), 0.33),
+    "fast-chunked": _fast(ROWS["chunked"]),
+    "fast-large": _fast(ROWS["large"]),
+    "fast-repeated": _fast(Traffic("repeated headers, with two new cookies", task="repeated")),
+    "fast-auth": _fast(Traffic("`auth=`", task="auth")),
+    "fast-ledger": _fast(_LEDGER),
+    "ledger": Pair("a ledger's write with our client, µs", "k6, plain POST", 0.6, [(_OURS, _LEDGER), (_K6, _K6_POST)]),
+    "ledger-fasthttp": _ledger("FastHttpUser", _FASTHTTP),
+    "ledger-httpuser": _ledger("HttpUser", _HTTPUSER),
+    "recording": Pair(
+        "GET with stock FastHttpUser, µs", "plain Locust", 1.1, [(_FASTHTTP, _GET), (Tool("fasthttp"), _GET)]
+    ),
+    "connect": Pair(
+        f"a new connection with our client and {OPENSSL}, µs", "k6", None, [(_OURS, _CONNECT), (_K6, _CONNECT)]
+    ),
+}
+
+
+def result(pair: Pair, rounds: Rounds) -> tuple[list[str], bool]:
+    """Return the cells of a row, and whether it missed its budget."""
+    ratios = [ours / theirs for ours, theirs in rounds]
+    missed = pair.budget is not None and median(ratios) > pair.budget
+    budget = "-" if pair.budget is None else f"{pair.budget:.2f}{', missed' if missed else ''}"
+    our_median, their_median = (f"{median(figures):,.0f}" for figures in zip(*rounds, strict=True))
+    return [pair.title, our_median, f"{their_median} ({pair.peer})", median_and_range(ratios), budget], missed
+
+
+def main() -> int:
+    arguments = _arguments()
+    size = Size(arguments.rounds, arguments.seconds, arguments.users)
+    lines, exit_code = [], 0
+    with benchmarking():
+        for name in arguments.rows:
+            pair = PAIRS[name]
+            (tool, traffic), *peers = pair.sides
+            try:
+                rounds = pair.measure([(tool._replace(profile=arguments.profile), traffic), *peers], size)
+            except InvalidRun as problem:  # the other rows are still worth having
+                print(f"{name}: {problem}", file=sys.stderr)
+                exit_code = 2
+                continue
+            cells, missed = result(pair, rounds)
+            print(f"{name}: {' | '.join(cells[1:])}", file=sys.stderr)
+            lines.append(cells)
+            exit_code = max(exit_code, int(missed))
+    print(table(["over TLS", "swarmproof", "peer", "ratio", "budget"], lines))
+    return exit_code
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rows", type=some_of(PAIRS), default=list(PAIRS), help=", ".join(PAIRS))
+    parser.add_argument("--rounds", type=int, default=3, help="measurements within a row's run (default: 3)")
+    parser.add_argument("--seconds", type=float, default=2, help="length of a round of requests (default: 2)")
+    parser.add_argument("--users", type=int, default=5_000, help="users whose connections are counted (default: 5000)")
+    parser.add_argument("--profile", action="store_true", help="print where our side spends its time; this slows it")
+    arguments = parser.parse_args()
+    if arguments.rounds < 1 or not 0 < arguments.rounds * arguments.seconds <= LIMIT_S / 2:
+        parser.error(f"--rounds and --seconds must be positive, and their product at most {LIMIT_S // 2}")
+    counts_connections = any(PAIRS[name].measure is connections for name in arguments.rows)
+    if counts_connections and not 0 < arguments.users <= MOST_FILES * 0.8:
+        parser.error(f"--users must be at least 1, and at most 80 % of `ulimit -Hn` ({MOST_FILES})")
+    return arguments
+
+
+if __name__ == "__main__":
+    sys.exit(main())
