@@ -13,7 +13,7 @@ from typing import Final
 from urllib.parse import quote, quote_plus, unquote
 
 from swarmproof.core.redaction.names import HIDDEN, is_distinctive, is_token_in_url, looks_random
-from swarmproof.core.redaction.patterns import SEPARATOR, Span, find_secrets, hide
+from swarmproof.core.redaction.patterns import SEPARATOR, Span, find_secrets, hide, may_have_secrets
 from swarmproof.core.redaction.pieces import Pieces, lines_of
 from swarmproof.core.redaction.recent import RecentSecrets
 from swarmproof.core.redaction.settings import looks_generated
@@ -79,11 +79,11 @@ def redact_bytes(data: bytes) -> bytes:
 
 def find_all(text: str) -> list[Span]:
     """The secrets that their position reveals, their repetitions anywhere in the text, and the remembered ones."""
-    if spans := list(find_secrets(text)):
+    if spans := list(find_secrets(text)) if may_have_secrets(text) else []:
         values = dict.fromkeys(text[start:end] for start, end in spans)
         for value in islice(filter(_is_unmistakable, values), _MAX_REPEATED):
             spans += _occurrences(value, text)
-    return [*spans, *find_known(text)]
+    return [*spans, *(find_known(text) if _known else _recent.find(text))]
 
 
 def _is_unmistakable(value: str) -> bool:

@@ -94,6 +94,13 @@ _ACL: Final = re.compile(
 )
 _ACL_STATE: Final = re.compile(r"""\s["']?(?:on|off)\b""")
 _ACL_PASSWORD: Final = re.compile(r"""\s["']?>(?!/dev/|[&>])((?>[^\s"'\\]|\\(?![nr"']))++)""")
+#: Only a JWT is recognized without a separator such as a space, a colon or `=`.
+_BARE_PATH: Final = re.compile(r"[A-Za-z0-9_/.-]*+")
+
+
+def may_have_secrets(text: str) -> bool:
+    """Return False if `find_secrets` certainly finds nothing, as in most paths. It takes far less time."""
+    return "eyJ" in text or _BARE_PATH.fullmatch(text) is None
 
 
 def find_secrets(text: str) -> Iterator[Span]:
