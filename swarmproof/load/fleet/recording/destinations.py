@@ -5,11 +5,11 @@ The supervisor reads the kernel's socket tables, which do not say who made a sho
 
 import os
 import socket
-import sys
 from collections import Counter
 from typing import Any, Final
 
 from swarmproof.load.fleet.recording.observers import is_observing
+from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.run.traffic import UNIX, address_of
 from swarmproof.records.run_directory import CONTROL_SOCKET
@@ -32,14 +32,7 @@ class Destinations:
         self._is_counting = True
         if not self._is_installed:
             self._is_installed = True
-            note = self._note
-
-            # Python calls it for every audited operation. A plain function costs half as much as a method.
-            def on_event(event: str, arguments: tuple[Any, ...]) -> None:
-                if event in _EVENTS:
-                    note(event, *arguments)
-
-            sys.addaudithook(on_event)
+            add_audit_listener(lambda event, arguments: self._note(event, *arguments), *_EVENTS)
 
     def stop(self) -> None:
         self._is_counting = False

@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import socket
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -11,6 +10,7 @@ from weakref import WeakSet
 
 from gevent import Greenlet, getcurrent
 
+from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 from swarmproof.records.run.observers import OBSERVER_HOST, read_link_ports
 
 _GREENLETS: Final[WeakSet[Any]] = WeakSet()
@@ -56,8 +56,8 @@ def _follow_greenlets() -> None:
 
 @functools.cache
 def _mark_connections() -> None:
-    def on_event(event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "socket.connect" and is_observing():
+    def on_connect(_event: str, arguments: tuple[Any, ...]) -> None:
+        if is_observing():
             sock, address = arguments
             if sock.family == socket.AF_INET and address[1] in _LINK_PORTS and str(address[0]).startswith("127."):
                 with contextlib.suppress(OSError):  # it is bound: gevent calls `connect` until that succeeds
@@ -65,4 +65,4 @@ def _mark_connections() -> None:
             is_marked = sock.family == socket.AF_INET and sock.getsockname()[0] == OBSERVER_HOST
             (_SPARED.add if is_marked else _SPARED.discard)(getcurrent())
 
-    sys.addaudithook(on_event)
+    add_audit_listener(on_connect, "socket.connect")

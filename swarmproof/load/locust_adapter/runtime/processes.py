@@ -10,6 +10,7 @@ from typing import Any, Final, NoReturn
 import gevent.subprocess
 
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
+from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 
 _exit: Final = os._exit
 
@@ -22,7 +23,7 @@ def observe_commands(on_command: Callable[[Any], None]) -> None:
         on_command(args)
         original(process, args, *rest, **named)
 
-    sys.addaudithook(lambda event, arguments: on_command(arguments[0]) if event == "os.system" else None)
+    add_audit_listener(lambda _, arguments: on_command(arguments[0]), "os.system")
 
 
 def exit_now(status: int) -> NoReturn:

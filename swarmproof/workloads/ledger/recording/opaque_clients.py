@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 from swarmproof.load.locust_adapter.runtime.processes import observe_commands
 from swarmproof.workloads.ledger.recording.blocks import SCOPES
 
@@ -21,12 +22,15 @@ _OPAQUE: Final = frozenset(
 #: These clients do so on one of these event loops or implementations of HTTP/3.
 _HTTP: Final = frozenset({"aiohttp", "httpx", "niquests", "aioquic"})
 _TRANSPORTS: Final = frozenset({"uvloop", "qh3", "aioquic"})
+_NATIVE: Final = (*_OPAQUE, *_TRANSPORTS)
 #: Programs that are no HTTP clients, and whose exit code reports a failure.
 _DATABASE_SHELLS: Final = frozenset({"psql", "mysql", "mariadb", "sqlite3", "redis-cli", "valkey-cli", "mongosh"})
 
 
 def native_http_client() -> str:
     """Return an imported package whose HTTP requests cannot be seen, or ""."""
+    if sys.modules.keys().isdisjoint(_NATIVE):
+        return ""
     is_imported = sys.modules.__contains__
     packages = _OPAQUE | _TRANSPORTS if any(map(is_imported, _HTTP)) else _OPAQUE
     return min(filter(is_imported, packages), default="")
@@ -45,9 +49,9 @@ def _note_process(command: Any) -> None:
         scope.note_unobserved(f"the process {program}".strip(), is_related=is_related)
 
 
-def _note_database(event: str, _arguments: object) -> None:
+def _note_database(_event: str, _arguments: object) -> None:
     """A block that opens a database has not merely queued its write."""
-    if event == "sqlite3.connect" and (scope := SCOPES.get(getcurrent())):
+    if scope := SCOPES.get(getcurrent()):
         for block in scope.blocks:
             block.has_sent = True
 
@@ -56,4 +60,4 @@ def _note_database(event: str, _arguments: object) -> None:
 def notice_opaque_clients() -> None:
     """Notice the processes and SQLite connections of blocks from now on, in this process."""
     observe_commands(_note_process)
-    sys.addaudithook(_note_database)
+    add_audit_listener(_note_database, "sqlite3.connect")
