@@ -8,7 +8,8 @@ from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
 
 from swarmproof.core.units import NS_PER_MS
-from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed
+from swarmproof.load.locust_adapter.attempts.request_events import note_report
+from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
@@ -133,7 +134,7 @@ class CaughtResponse:
 
     _manual_result: Exception | bool | None = None
     _entered = False
-    #: Set by `observe_call`.
+    #: Set by `note_response`.
     wire_attempts: list[CallOutcome] | None = None
     is_streamed: bool
     #: Made only when needed: most blocks just count a success. Until then `unreported` has its arguments.
@@ -163,14 +164,16 @@ class CaughtResponse:
         return self.error or (self.request_report.exception if self.request_report else None)
 
     def __exit__(self, exc: Any, value: Any, traceback: Any) -> bool:
-        if self.wire_attempts:
-            return bool(leave_observed(CaughtResponse.__exit__, self, (exc, value, traceback), self._failure))
         result = self._manual_result
         if exc is None and self.request_report is None and (result is True or (result is None and self.error is None)):
             recording, name, intended_ns, call_ns, return_ns, length, _ = self.unreported
             if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self.first_byte_ns):
                 self._is_counted = True
+                if self.wire_attempts:
+                    note_report(note_decision(self, has_raised=False), has_failed=self.error is not None)
                 return True
+        if self.wire_attempts:
+            return bool(leave_observed(CaughtResponse.__exit__, self, (exc, value, traceback), self._failure))
         report = self._full_report()
         if result is not None:
             report.send(self, result if isinstance(result, Exception) else None)

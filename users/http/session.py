@@ -9,15 +9,15 @@ from functools import partial
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
-from gevent import Timeout
+from gevent import Timeout, getcurrent
 from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
-from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, observe_call
+from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for, request_key, skips
+from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.users.http.checks import judge
@@ -39,14 +39,14 @@ from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
 from swarmproof.users.http.session_state import SessionState
-from swarmproof.users.http.transport.attempts import ObservedRequest, wants_decision
+from swarmproof.users.http.transport.attempts import ObservedRequest, log_unless_skipped, wants_decision
 from swarmproof.users.http.transport.connecting import unfinished_ns
 from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.round_trips import Trip, may_repeat
 
 _BREAKER_OPEN: Final = "refused by the circuit breaker"
-#: The keyword with which `observe_call` enters `request` again.
-_OBSERVED: Final = "is observed"
+#: The keyword with which `intercept` enters `request` again.
+_INTERCEPTED: Final = "is intercepted"
 
 
 class Manner(NamedTuple):
@@ -128,15 +128,20 @@ class FastHttpSession(SessionState):
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
+        log = None  # that which wants to know the response
         is_wanted = LISTENERS and (method not in READING or INTERCEPTORS or OBSERVERS)
-        if is_wanted and (INTERCEPTORS or (catch_response and wants_decision(method, name or url))):  # noqa: SIM102
-            if not others.pop(_OBSERVED, False):
+        if is_wanted:
+            if INTERCEPTORS and not others.pop(_INTERCEPTED, False):
                 given = dict(
                     others, method=method, url=url, name=name, data=data, catch_response=catch_response, stream=stream,
                     headers=headers, auth=auth, json=json, allow_redirects=allow_redirects, context=context,
                     params=params, files=files, expect=expect, max_redirects=max_redirects, max_retries=max_retries,
                 )  # fmt: skip
-                return observe_call(self, given, partial(_REQUEST, self, **given | {_OBSERVED: True}))
+                return intercept(self, given, partial(_REQUEST, self, **given | {_INTERCEPTED: True}))
+            log = OBSERVERS.get(getcurrent()) if OBSERVERS else None
+            if log is None and catch_response and (INTERCEPTORS or wants_decision(method, name or url)):
+                log = log_for(method)
+            before = None if log is None else log.last
         if others:
             refuse(others)
         if expect is not None and type(expect) is not int:
@@ -172,10 +177,11 @@ class FastHttpSession(SessionState):
             try:
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)
-                if not is_wanted or skips(request_key(method, name)) or (log := log_for(method)) is None:
-                    outcome = connection.exchange(request_id, sent, call)
+                if is_wanted and (wire_log := log if log and log.in_block else log_unless_skipped(method, name)):
+                    observed = ObservedRequest(wire_log, template, body, name)
+                    outcome = observed.exchange(connection, request_id, sent, call)
                 else:
-                    outcome = ObservedRequest(log, template, body, name).exchange(connection, request_id, sent, call)
+                    outcome = connection.exchange(request_id, sent, call)
             except RequestFailure as failure:
                 was_stale = isinstance(failure, ConnectionLost) and connection.was_used
                 outcome = None if was_stale and may_repeat(connection, template) else failure
@@ -208,6 +214,8 @@ class FastHttpSession(SessionState):
                     response.elapsed_ns = return_ns - call_ns
                     response.first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
                     response.sent_body = body
+                    if log is not None:
+                        note_response(log, before, response, catch_response, stream)
                     if not catch_response:
                         if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
                             return response
@@ -229,7 +237,10 @@ class FastHttpSession(SessionState):
         if allow_redirects:
             trip.redirects = self._max_redirects if max_redirects is None else max_redirects
         trip.retries = self._max_retries if max_retries is None else max_retries
-        return self._conclude(Manner(recording, name, catch_response, context, expect), intended_ns, trip, outcome)
+        note = None if log is None else partial(note_response, log, before)
+        return self._conclude(
+            Manner(recording, name, catch_response, context, expect), intended_ns, trip, outcome, note
+        )
 
     def _accept(self, template: Template, answer: Answer) -> bytes | None:
         """Store the cookies of a successful response and return its decoded body. None: it needs `_conclude`."""
@@ -247,8 +258,18 @@ class FastHttpSession(SessionState):
             self._cookies.receive(template.url, head)
         return content
 
-    def _conclude(self, manner: Manner, intended_ns: int, trip: Trip, begun: Answer | RequestFailure | None) -> Any:
-        """Complete the request, with its redirects and retries, and record it. `begun`: its first attempt, if any."""
+    def _conclude(
+        self,
+        manner: Manner,
+        intended_ns: int,
+        trip: Trip,
+        begun: Answer | RequestFailure | None,
+        note: Callable[..., None] | None = None,
+    ) -> Any:
+        """Complete the request, with its redirects and retries, and record it.
+
+        `begun` is its first attempt, if any. `note` is `note_response` with its first two arguments.
+        """
         recording = manner.recording
         assert recording is not None
         response: Response | None = None
@@ -283,7 +304,9 @@ class FastHttpSession(SessionState):
                     connection=trip.label,
                     got=failure.got,
                 )
-        else:
+        if note is not None:
+            note(response, manner.is_caught, trip.streams)
+        if failure is None:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if Diversions.are_counted and trip.answer and (trip.history or trip.answer.head.location):
                 response.diverted_to = diversion(trip.template.url, trip.answer.head.location or response.url)

@@ -15,13 +15,14 @@ from typing import Any, Final
 from greenlet import getcurrent
 
 from swarmproof.records.tracking.call_outcomes import (
+    ANSWERED,
+    HTTP,
     MAX_BODY_BYTES,
     READING,
     REPEATING,
     Answer,
     CallOutcome,
     Delivery,
-    Kind,
 )
 
 _URL: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)([^#]*)")
@@ -38,6 +39,9 @@ class Moment(IntEnum):
     #: It has a status, or has failed. A hand-written client that never reads its socket does not get here.
     ENDED = auto()
 
+
+_BEGUN: Final = Moment.BEGUN
+_ENDED: Final = Moment.ENDED
 
 Listener = Callable[[CallOutcome], None]
 
@@ -69,6 +73,12 @@ def skips(key: str) -> bool:
 def split_url(url: str) -> tuple[str, ...]:
     """Return the path, and what follows it. Only the path may be stored: the rest may hold credentials."""
     return match.groups() if (match := _URL.match(url)) else ("", "")
+
+
+def _bytes_of(part: object) -> bytes:
+    if isinstance(part, str):
+        return part.encode("utf-8", "replace")
+    return bytes(part) if isinstance(part, (bytes, bytearray)) else b""
 
 
 def _publish(moment: Moment, call: CallOutcome) -> None:
@@ -103,34 +113,42 @@ class CallLog:
         self.calls.append(call)
         if not self.in_block:
             del self.calls[:-_HOPS_SEARCHED]
-        _publish(Moment.BEGUN, call)
+        _publish(_BEGUN, call)
         return call
 
-    def begin_http(self, method: str, url: str, *headers: object, name: str = "") -> CallOutcome:
-        """Add an HTTP request. It is unanswered until stated otherwise."""
+    def begin_http(self, method: str, url: str, *headers: object, name: str = "", body: object = b"") -> CallOutcome:
+        """Add an HTTP request. It is unanswered until stated otherwise. Its body may also follow, with `add_part`."""
         (path, query), method = split_url(url), method.upper()
-        call = CallOutcome(Kind.HTTP, method, path, name or self.name, monotonic_ns(), query, b"", method in READING)
+        data = body if type(body) is bytes else _bytes_of(body)
+        kept = data[:MAX_BODY_BYTES]
+        call = CallOutcome(HTTP, method, path, name or self.name, monotonic_ns(), query, kept, method in READING)
+        if self._redirected:
+            self._link_to_redirect(call)
+        self.add(call)
+        if self.in_block or WATCHED:
+            head = " ".join((url, *map(str, headers))) if headers else url
+            self._search(call, head.encode("utf-8", "replace") + b"\r\n" + data)
+        return call
+
+    def _link_to_redirect(self, call: CallOutcome) -> None:
         for hop in self._redirected:
             if hop.is_continued_by(call):
                 call.previous_hop = hop
         if call.previous_hop:
             self._redirected.remove(call.previous_hop)
-        self.add(call)
-        if self.in_block or WATCHED:
-            self.add_part(call, " ".join((url, *map(str, headers))))
-        return call
 
     def add_part(self, call: CallOutcome, data: object, *, is_body: bool = False) -> None:
         """Note a part of a request. Streams are left unread."""
-        if isinstance(data, str):
-            data = data.encode(errors="replace")
-        elif not isinstance(data, (bytes, bytearray)):
-            return
-        if is_body:
-            call.request += data[: MAX_BODY_BYTES - len(call.request)]
-        self.examine(call, data)
-        for block in list(WATCHED):
-            block.look_for_ref(call, data)
+        if part := data if type(data) is bytes else _bytes_of(data):
+            if is_body:
+                call.request += part[: MAX_BODY_BYTES - len(call.request)]
+            self._search(call, part)
+
+    def _search(self, call: CallOutcome, part: bytes) -> None:
+        self.examine(call, part)
+        if WATCHED:
+            for block in list(WATCHED):
+                block.look_for_ref(call, part)
 
     def end(self, call: CallOutcome, delivery: Delivery = Delivery.UNANSWERED) -> None:
         """End an attempt, unless it has ended."""
@@ -138,21 +156,23 @@ class CallLog:
             call.delivery, call.ended_ns = delivery, monotonic_ns()
             if delivery is Delivery.NOT_SENT:
                 call.sent_ns = 0
-            _publish(Moment.ENDED, call)
+            _publish(_ENDED, call)
 
     def end_http(self, call: CallOutcome, status: int, location: str = "") -> None:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
-        call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100, Answer.ERROR)
-        call.delivery = Delivery.ANSWERED
+        call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
+        call.delivery = ANSWERED
         if status in REPEATING and call not in self._redirected:
             self._redirected = [*self._redirected[-_HOPS_SEARCHED:], call]
-        self.end(call, Delivery.ANSWERED)
+        if not call.ended_ns:
+            call.ended_ns = monotonic_ns()
+            _publish(_ENDED, call)
 
     def add_outcome(self, call: CallOutcome) -> None:
         """Add a complete record. A client that learns more later changes the record."""
         body, call.request, call.is_reported = call.request, b"", True
         self.add_part(self.add(call), body, is_body=True)
-        _publish(Moment.ENDED, call)
+        _publish(_ENDED, call)
 
     def since(self, earlier: CallOutcome | None) -> list[CallOutcome]:
         """Return the attempts that have begun since `earlier` was the last."""
@@ -168,11 +188,12 @@ class CallLog:
 
     def stating(self, send: Callable[..., Any], /, *arguments: Any, **named: Any) -> Any:
         """Call a function whose traffic and `request` events belong to known attempts."""
-        before, self.is_reporting = self.is_reporting, True
+        before = self.is_reporting, self.is_covered
+        self.is_reporting = self.is_covered = True
         try:
-            return self.covering(send, *arguments, **named)
+            return send(*arguments, **named)
         finally:
-            self.is_reporting = before
+            self.is_reporting, self.is_covered = before
 
     # The log of a block overrides the rest.
 
@@ -206,7 +227,7 @@ def current_log() -> CallLog | None:
 
 def log_for(method: object) -> CallLog | None:
     """Return the log for a request with this method. Only blocks want reads."""
-    return OBSERVERS.get(getcurrent()) if method in READING else current_log()
+    return OBSERVERS.get(getcurrent()) or (None if method in READING else current_log())
 
 
 @contextlib.contextmanager

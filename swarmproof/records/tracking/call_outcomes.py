@@ -75,6 +75,14 @@ class Decision(Enum):
     FAILED = auto()
 
 
+# For code that runs for each request: Python 3.11 finds a member in its Enum five times slower than a global name.
+HTTP: Final = Kind.HTTP
+ANSWERED: Final = Delivery.ANSWERED
+REPLY: Final = Answer.REPLY
+_FAILING: Final = (Decision.REJECTED, Decision.FAILED)
+_CUT: Final = Delivery.CUT
+
+
 @dataclass(slots=True, eq=False)
 class CallOutcome:
     """One request on the wire. Times are monotonic; `sent_ns` is 0 if it was not sent, and `ended_ns` until it ends."""
@@ -109,6 +117,7 @@ class CallOutcome:
     answer: Answer | None = None
     #: The server's status or error code.
     code: int | str | None = None
+    #: Where a redirect leads.
     location: str = field(default="", repr=False)
 
     decision: Decision | None = None
@@ -120,16 +129,16 @@ class CallOutcome:
     @property
     def writes(self) -> bool:
         """Whether it may change something."""
-        return not self.only_reads and (self.kind is not Kind.HTTP or http_writes(self.request_type, self.request))
+        return not self.only_reads and (self.kind is not HTTP or http_writes(self.request_type, self.request))
 
     @property
     def has_failed_check(self) -> bool:
         """Whether the script or one of its checks has failed it, whatever the server said."""
-        return self.decision in (Decision.REJECTED, Decision.FAILED)
+        return self.decision in _FAILING
 
     @property
     def is_cut(self) -> bool:
-        return self.delivery is Delivery.CUT or (self.stream is not None and self.stream.failure is not None)
+        return self.delivery is _CUT or (self.stream is not None and self.stream.failure is not None)
 
     @property
     def destination(self) -> str:
@@ -147,7 +156,7 @@ class CallOutcome:
 
     def note_graphql_errors(self, content: Callable[[], object]) -> None:
         """Look at the body of its response: a GraphQL server answers 200 to a mutation that it rejects."""
-        if self.answer is Answer.REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
+        if self.answer is REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
             self.answer = Answer.ERROR
 
 

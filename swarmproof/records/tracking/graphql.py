@@ -18,7 +18,7 @@ _ENVELOPE: Final = re.compile(
 
 def is_graphql(body: bytes) -> bool:
     """Return whether a request carries a GraphQL document. Other APIs have a member "query" too."""
-    return b'"query"' in body and _DOCUMENT.search(body) is not None
+    return body.find(b'"query"') >= 0 and _DOCUMENT.search(body) is not None
 
 
 def only_reads(body: bytes) -> bool:

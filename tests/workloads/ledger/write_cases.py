@@ -3,6 +3,7 @@
 import locust  # isort: skip
 
 import copy
+import gzip
 import json
 import socket
 import sys
@@ -42,6 +43,11 @@ class Handler(BaseHTTPRequestHandler):
             self.server.socket.close()
         if action == "truncate":
             self.wfile.write(b"HTTP/1.1 201 Created\r\nContent-Length: 9\r\n\r\n{")
+        if action in ("data", "errors"):
+            body = gzip.compress(json.dumps({action: ["sold out"] * 20}).encode())
+            head = b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n" % len(body)
+            self.wfile.write(head + body)
+            return
         if isinstance(action, str):
             self.close_connection = True
             return
@@ -169,6 +175,13 @@ def caught(shop, orders):
     ]:
         with orders.write() as ref, suppress(KeyError), shop.send(ref, *script, catch_response=True) as response:
             act(response)
+
+
+@case("info ok info", LOCUST)
+def compressed_graphql_answer(shop, orders):
+    for answer in ("errors", "data", "errors"):  # on a new connection, and on an open one
+        with orders.write() as ref:
+            shop.send(json.dumps({"query": "mutation { order }", "variables": {"ref": ref}}), answer)
 
 
 @case("info info", LOCUST)

@@ -2,21 +2,24 @@
 
 from typing import Any
 
-from greenlet import getcurrent
-
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.http2 import StreamRefused
 from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.records.tracking.call_log import OBSERVERS, SKIPPED, CallLog, request_key
-from swarmproof.records.tracking.call_outcomes import READING, Delivery, peer_of
+from swarmproof.records.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
+from swarmproof.records.tracking.call_outcomes import READING, Delivery
 from swarmproof.users.http.messages.encoder import Body, Template
 from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.transport.connection import HttpConnection
 
 
 def wants_decision(method: str, name: object) -> bool:
-    """Return whether anybody needs to know what the script makes of this request's response."""
-    return getcurrent() in OBSERVERS or (request_key(method, name) not in SKIPPED and method not in READING)
+    """Return whether anybody needs to know what the script makes of the response to a request outside blocks."""
+    return request_key(method, name) not in SKIPPED and method not in READING
+
+
+def log_unless_skipped(method: str, name: object) -> CallLog | None:
+    """Return the log for a request, or None if it is only counted."""
+    return None if skips(request_key(method, name)) else log_for(method)
 
 
 class ObservedRequest:
@@ -25,8 +28,7 @@ class ObservedRequest:
     __slots__ = ("_log", "_outcome")
 
     def __init__(self, log: CallLog, template: Template, body: Body, name: str) -> None:
-        self._log, self._outcome = log, log.begin_http(template.method, template.url, name=name)
-        log.add_part(self._outcome, body.data, is_body=True)
+        self._log, self._outcome = log, log.begin_http(template.method, template.url, name=name, body=body.data)
 
     @property
     def has_ended(self) -> bool:
@@ -37,7 +39,7 @@ class ObservedRequest:
         log, outcome = self._log, self._outcome
         if log.in_block:
             log.examine(outcome, data)  # for its headers
-            outcome.peer = peer_of(connection.sock)
+            outcome.peer = connection.peer
         try:
             answer: Answer = connection.exchange(request_id, data, call)
         except BaseException as error:
@@ -46,7 +48,6 @@ class ObservedRequest:
         log.end_http(outcome, answer.head.status, answer.head.location)
         if log.in_block:
             outcome.stream = answer.stream
-            outcome.note_graphql_errors(lambda: answer.body)
         return answer
 
     def fail(self, error: BaseException) -> None:

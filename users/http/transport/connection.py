@@ -18,6 +18,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unf
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.records.tracking.call_outcomes import peer_of
 from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream
@@ -40,7 +41,7 @@ class NotTaken(ConnectionLost):
 class HttpConnection(Connection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
-    __slots__ = ("_departures", "_heard_ns", "_is_leaving", "call", "terms", "was_closed_idle")
+    __slots__ = ("_departures", "_heard_ns", "_is_leaving", "call", "peer", "terms", "was_closed_idle")
 
     session: HttpReader
 
@@ -56,6 +57,7 @@ class HttpConnection(Connection):
         self._heard_ns = 0
         self._is_leaving = False
         self.call = Call()
+        self.peer: tuple[str, int] | None = None
         #: Whether the server closed it before the last request had reached the server, or at our wish.
         self.was_closed_idle = False
         self._departures = departures_of_this_thread() if terms.hurries else None
@@ -77,6 +79,7 @@ class HttpConnection(Connection):
     def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         self.session.pending = self._pending
+        self.peer = peer_of(raw)
         self._is_leaving = False
 
     # -- requests and responses ------------------------------------------------------------------------------------

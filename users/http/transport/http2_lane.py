@@ -16,6 +16,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unf
 from swarmproof.load.recording.failures import ConnectFailed, RequestFailure
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
+from swarmproof.records.tracking.call_outcomes import peer_of
 from swarmproof.users.http.messages.http2_messages import translate_request
 from swarmproof.users.http.messages.http2_response import ResponseReader
 from swarmproof.users.http.messages.reader import Answer, HttpCall
@@ -112,8 +113,8 @@ class Lane:
         return "" if self._connection is None else str(self._connection.label)
 
     @property
-    def sock(self) -> Any:
-        return self._connection.sock
+    def peer(self) -> tuple[str, int] | None:
+        return peer_of(self._connection.sock)
 
     def open(self, _: float, timeout_s: float) -> None:
         """Raises ConnectFailed, or NotTaken if the caller should take an HTTP/1.1 connection instead."""

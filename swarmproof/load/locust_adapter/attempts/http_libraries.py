@@ -7,7 +7,8 @@ applied. Other libraries are left to `sockets`.
 import contextlib
 import functools
 import http.client
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from operator import itemgetter
 from typing import Any, Final
 
 import geventhttpclient.client
@@ -21,6 +22,7 @@ from swarmproof.records.tracking.call_outcomes import CallOutcome, Delivery, pee
 
 #: Set on a response: its attempt. Set on a connection of http.client: the log and the attempt of its request.
 _ATTEMPT: Final = "_swarmproof_attempt"
+_VALUE: Final = itemgetter(1)
 
 
 def observe_locusts_libraries() -> None:
@@ -100,7 +102,9 @@ def _observe_http_client() -> None:
         call.peer = peer_of(connection.sock)
         try:
             response = original(connection)
-            log.end_http(call, response.status, response.getheader("Location", ""))
+            log.end_http(
+                call, response.status, response.getheader("Location", "") if 300 <= response.status < 400 else ""
+            )
         finally:
             log.end(call)
         setattr(response, _ATTEMPT, call)
@@ -139,51 +143,72 @@ def _observe_urllib3() -> None:
         return noting_cut(original(response), response) if getcurrent() in OBSERVERS else original(response)
 
 
-def _observe_geventhttpclient() -> None:
-    """Used by Locust's FastHttpUser. It takes a socket from its pool each time that it sends a request."""
-    module: Any = geventhttpclient.client
-    #: By greenlet, its log and what gives the record of its request's next attempt.
-    sending: dict[Any, tuple[CallLog, Callable[[], CallOutcome]]] = {}
+class _Sending:
+    """A request of geventhttpclient, which takes a socket from its pool for each attempt."""
 
-    @around(module.HTTPClient, "request")
-    def request(original: Function, client: Any, method: str, request_uri: str, *rest: Any, **named: Any) -> Any:
+    __slots__ = ("_body", "_headers", "_method", "_url", "call", "log")
+
+    def __init__(self, log: CallLog, method: str, url: str, body: Any, headers: Any) -> None:
+        self.log, self._method, self._url = log, method, url
+        self._body, self._headers = body, headers
+        self.call: CallOutcome | None = None
+
+    def begin_attempt(self) -> CallOutcome:
+        if self.call:
+            self.log.end(self.call)
+        values = () if self._headers is None else map(_VALUE, self._headers.items())  # `values` is far slower
+        self.call = self.log.begin_http(self._method, self._url, *values, body=self._body)
+        return self.call
+
+
+#: By greenlet.
+_SENDING: Final[dict[Any, _Sending]] = {}
+
+
+def _noting_requests(original: Function) -> Function:
+    def request(client: Any, method: str, request_uri: str, body: Any = b"", headers: Any = None, **named: Any) -> Any:
         if (log := log_for(method)) is None:
-            return original(client, method, request_uri, *rest, **named)
-        calls: list[CallOutcome] = []
-
-        def begin() -> CallOutcome:
-            if calls:
-                log.end(calls[-1])
-            calls.append(log.begin_http(method, request_uri, *(named.get("headers") or {}).values()))
-            log.add_part(calls[-1], rest[0] if rest else named.get("body"), is_body=True)
-            return calls[-1]
-
-        sending[getcurrent()] = log, begin
+            return original(client, method, request_uri, body=body, headers=headers, **named)
+        greenlet = getcurrent()
+        sending = _SENDING[greenlet] = _Sending(log, method, request_uri, body, headers)
+        was_covered, log.is_covered = log.is_covered, True
         try:
-            response = log.covering(original, client, method, request_uri, *rest, **named)
+            response = original(client, method, request_uri, body=body, headers=headers, **named)
         except BaseException:
-            log.end(calls[-1] if calls else begin())
+            log.end(sending.call or sending.begin_attempt())
             raise
         finally:
-            del sending[getcurrent()]
-        log.end_http(calls[-1] if calls else begin(), response.status_code, response.get("location") or "")
-        setattr(response, _ATTEMPT, calls[-1])
+            log.is_covered = was_covered
+            del _SENDING[greenlet]
+        call, status = sending.call or sending.begin_attempt(), response.status_code
+        log.end_http(call, status, response.get("location", "") if 300 <= status < 400 else "")
+        setattr(response, _ATTEMPT, call)
         return response
 
-    @around(module.ConnectionPool, "get_socket")
-    def get_socket(original: Function, pool: Any) -> Any:
-        if getcurrent() not in sending:
+    return request
+
+
+def _noting_attempts(original: Function) -> Function:
+    def get_socket(pool: Any) -> Any:
+        if (sending := _SENDING.get(getcurrent())) is None:
             return original(pool)
-        log, begin = sending[getcurrent()]
-        call = begin()
+        call = sending.begin_attempt()
         try:
             sock = original(pool)
         except BaseException:
-            log.end(call, Delivery.NOT_SENT)
+            sending.log.end(call, Delivery.NOT_SENT)
             raise
         call.peer = peer_of(sock)
         return sock
 
+    return get_socket
+
+
+def _observe_geventhttpclient() -> None:
+    """Used by Locust's FastHttpUser."""
+    module: Any = geventhttpclient.client
+    wrap(module.HTTPClient, "request", _noting_requests)
+    wrap(module.ConnectionPool, "get_socket", _noting_attempts)
     for name in ("read", "readline"):
         wrap(module.HTTPSocketPoolResponse, name, _noting_cuts)
 

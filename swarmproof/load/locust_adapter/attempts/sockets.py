@@ -67,7 +67,7 @@ def _sent(log: CallLog, sock: Any, data: bytes) -> None:
 
 
 def _received(sock: Any, result: Any, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
-    if (log := current_log()) is None or id(sock) not in log.on_wire:
+    if (log := current_log()) is None or not log.on_wire or id(sock) not in log.on_wire:  # `id` calls audit hooks
         return
     if isinstance(result, int):  # the number of bytes put into a buffer
         buffers = (value for value in (*arguments, *named.values()) if not isinstance(value, int))

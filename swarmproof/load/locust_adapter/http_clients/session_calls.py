@@ -3,7 +3,6 @@
 import functools
 import inspect
 from collections.abc import Callable
-from itertools import takewhile
 from typing import Any, Final
 
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
@@ -17,56 +16,74 @@ from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decis
 INTERCEPTORS: Final[list[Callable[[Any, dict[str, Any], Callable[[], Any]], Any]]] = []
 
 
-def observe_call(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
-    """Make one call of a session's `request`, and return its response."""
-    send = functools.partial(_send_logged, session, arguments, send)
+def intercept(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
+    """Make one call of a session's `request` through the `INTERCEPTORS`, and return its response."""
     for interceptor in INTERCEPTORS:
         send = functools.partial(interceptor, session, arguments, send)
     return send()
 
 
 def observing(request: Function) -> Function:
-    """Return the `request` method of a stock session with `observe_call` around it."""
-    _, *names = inspect.signature(request).parameters
+    """Return the `request` method of a stock session, with the interceptors and `note_response`."""
+    _, _, _, *names = inspect.signature(request).parameters
+
+    def logged(session: Any, method: Any, url: Any, rest: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        if (log := log_for(method)) is None:
+            return request(session, method, url, *rest, **named)
+        before, given = log.last, dict(zip(names, rest, strict=False), **named) if rest else named
+        log.name = str(given.get("name") or getattr(session, "request_name", None) or url)
+        try:
+            response = request(session, method, url, *rest, **named)
+        finally:
+            log.name = ""
+        is_streamed = given.get("stream", getattr(session, "stream", False))
+        note_response(log, before, response, given.get("catch_response", False), is_streamed)
+        return response
 
     def observed(session: Any, method: Any, url: Any, *rest: Any, **named: Any) -> Any:
-        if not INTERCEPTORS and log_for(method) is None:
-            return request(session, method, url, *rest, **named)
-        arguments = dict(zip(names[2:], rest, strict=False), method=method, url=url, **named)
-        return observe_call(session, arguments, functools.partial(request, session, method, url, *rest, **named))
+        if not INTERCEPTORS:
+            return logged(session, method, url, rest, named)
+        arguments = dict(zip(names, rest, strict=False), method=method, url=url, **named)
+        return intercept(session, arguments, functools.partial(logged, session, method, url, rest, named))
 
     return observed
 
 
-def _send_logged(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
-    if (log := log_for(arguments["method"])) is None:
-        return send()
-    before = log.last
-    log.name = str(arguments.get("name") or getattr(session, "request_name", None) or arguments["url"])
-    try:
-        response = send()
-    finally:
-        log.name = ""
-    if log.last is not None and log.last is not before:
-        if log.in_block and not arguments.get("stream", getattr(session, "stream", False)):
-            log.last.note_graphql_errors(lambda: response.content)
-        if arguments.get("catch_response"):
-            *earlier, last = log.since(before)
-            response.wire_attempts = [last, *takewhile(lambda hop: hop.answer is Answer.REDIRECT, reversed(earlier))]
-    return response
+def note_response(log: CallLog, before: CallOutcome | None, response: Any, is_caught: bool, is_streamed: bool) -> None:
+    """Connect a session's response with its attempts, which are those after `before`."""
+    if (last := log.last) is None or last is before:
+        return
+    if log.in_block and not is_streamed:
+        last.note_graphql_errors(lambda: response.content)
+    if is_caught:
+        response.wire_attempts = calls = [last]
+        for hop in log.calls[-2::-1]:
+            if hop is before or hop.answer is not Answer.REDIRECT:
+                break
+            calls.append(hop)
+
+
+def note_decision(response: Any, *, has_raised: bool) -> CallOutcome:
+    """Note what the script made of a response with `wire_attempts`: its attempt, and the redirects that led to it.
+
+    Returns that attempt, for `note_report`.
+    """
+    calls: list[CallOutcome] = response.wire_attempts
+    del response.wire_attempts
+    result = script_result(response)
+    if result is not None or has_raised:
+        for call in calls:
+            call.decision = Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
+    return calls[0]
 
 
 def leave_observed(leave: Function, response: Any, raised: tuple[Any, Any, Any], failure: Callable[[], object]) -> Any:
-    """End the with-block of a response that has `wire_attempts`: its attempt, and the redirects that led to it.
+    """End the with-block of a response that has `wire_attempts`.
 
     `leave` is its `__exit__`, and `failure` gives the error that its client has found.
     """
-    calls: list[CallOutcome] = vars(response).pop("wire_attempts")
-    log, result = current_log() or CallLog(), script_result(response)
-    if result is not None or raised[0] is not None:
-        for call in calls:
-            call.decision = Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
+    call = note_decision(response, has_raised=raised[0] is not None)
     try:
-        return log.stating(leave, response, *raised)
+        return (current_log() or CallLog()).stating(leave, response, *raised)
     finally:
-        note_report(calls[0], has_failed=failure() is not None)
+        note_report(call, has_failed=failure() is not None)
