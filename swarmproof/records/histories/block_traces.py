@@ -36,6 +36,7 @@ _DELIVERIES: Final = (
     Delivery.CUT,
     Delivery.UNSEEN,
 )
+_ANSWERED: Final = str(_DELIVERIES.index(Delivery.ANSWERED))
 _ANSWERS: Final = (None, Answer.REPLY, Answer.REFUSAL, Answer.ERROR, Answer.VIOLATION)
 _WITHOUT_ANSWER: Final = {
     None: "not observed",
@@ -43,6 +44,7 @@ _WITHOUT_ANSWER: Final = {
     Delivery.ONE_WAY: "sent without a reply",
 }
 _encode: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+_quoted: Final = json.encoder.encode_basestring_ascii
 _STEP: Final = attrgetter("method", "path")
 
 
@@ -165,7 +167,7 @@ class BlockTrace(NamedTuple):
         rows = []  # joined here, because the encoder takes several times as long for a list as for a string
         for method, path, delivery, status, answer, *rest in self.attempts:
             more = f",{_ANSWERS.index(answer)},{_encode(rest)[1:-1]}" if answer or any(rest) else ""
-            rows.append(f"[{_encode(method)},{_encode(path)},{_DELIVERIES.index(delivery)},{status or 'null'}{more}]")
+            rows.append(f"[{_quoted(method)},{_quoted(path)},{_DELIVERIES.index(delivery)},{status or 'null'}{more}]")
         ending = f",{_encode(self[1:-1])[1:-1]}" if any(self[1:-1]) else ""
         return f"[[{','.join(rows)}]{ending}]"
 
@@ -178,6 +180,11 @@ class BlockTrace(NamedTuple):
             return cls(attempts, Ending(rest[0]), str(rest[1]), bool(rest[2]), int(rest[3])) if rest else cls(attempts)
         except (TypeError, ValueError, LookupError, RecursionError) as error:
             raise HistoryError(f"invalid ledger event: the attempts {packed[:100]!r} cannot be read") from error
+
+
+def pack_reply(method: str, path: str, status: int) -> str:
+    """Return the stored form of a complete block with one attempt, whose response nobody has failed."""
+    return f"[[[{_quoted(method)},{_quoted(path)},{_ANSWERED},{status}]]]"
 
 
 def _unpack_attempt(method: str, path: str, delivery: int, status: int, answer: int = 0, *rest: Any) -> StoredAttempt:

@@ -187,8 +187,10 @@ def trace_of(stored: str | None) -> BlockTrace:
 
 
 def _packed(request: BlockTrace | str) -> str:
-    """Callers that were written for format 2 pass a description."""
-    return request[:MAX_REQUEST_LENGTH] if isinstance(request, str) else request.pack()
+    """A text is a packed trace or, from callers that were written for format 2, a description."""
+    if not isinstance(request, str):
+        return request.pack()
+    return request if request.startswith(PACKED_PREFIX) else request[:MAX_REQUEST_LENGTH]
 
 
 class LedgerLog(NamedTuple):

@@ -314,7 +314,11 @@ class Evidence:
         _count_bounded(self.destinations, {address: count})
 
     def count_acknowledgement(self, servers: Iterable[str], *, was_redirected: bool) -> None:
-        _count_bounded(self.acknowledged_by, {" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]): 1})
+        self.count_acknowledgement_by(" ".join([*sorted(servers), *[REDIRECTED] * was_redirected]))
+
+    def count_acknowledgement_by(self, server: str) -> None:
+        counts = self.acknowledged_by
+        counts[server if server in counts or len(counts) < _ADDRESSES_KEPT else OTHERS] += 1
 
     def add_sends(self, operation: str, by_second: dict[int, int], shift_s: int = 0) -> None:
         for second, count in by_second.items():

@@ -3,14 +3,23 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.tracking.call_outcomes import GRPC, REPEATING, Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.call_outcomes import (
+    GRPC,
+    REPEATING,
+    REPLY,
+    Answer,
+    CallOutcome,
+    Decision,
+    Delivery,
+    Kind,
+)
 from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 
 #: What may differ between the attempts of one operation: times, counters and random ids.
@@ -18,24 +27,26 @@ _VARYING: Final = re.compile(rb"(?<![\w-])(?:[A-Za-z_-]*+\d[\w-]*+|[a-f]{8,}\b)"
 _WORD: Final = re.compile(r"[^\W_]+")
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(slots=True, eq=False, init=False)
 class BlockAttempt:
     """An attempt in its blocks. A chain of 307 and 308 is one, with the path of its first hop and its last result."""
 
     call: CallOutcome
     #: The number of blocks around it.
-    depth: int = 1
+    depth: int
     #: The refs of those blocks that occur in it.
-    refs: set[str] = field(default_factory=set)
+    refs: set[str]
     #: A 307 or 308 has led to another page, whose 200 may be that of a login form.
-    is_diverted: bool = False
-    first: CallOutcome = field(init=False)
-    method: str = field(init=False)
+    is_diverted: bool
+    first: CallOutcome
+    method: str
 
-    def __post_init__(self) -> None:
-        self.first, self.method = self.call, self.call.request_type
-        while self.first.previous_hop:
-            self.first = self.first.previous_hop
+    def __init__(self, call: CallOutcome, depth: int = 1, refs: set[str] | None = None) -> None:
+        self.call, self.method, self.depth = call, call.request_type, depth
+        self.refs, self.is_diverted = set() if refs is None else refs, False
+        while call.previous_hop:
+            call = call.previous_hop
+        self.first = call
 
     @property
     def path(self) -> str:
@@ -68,7 +79,7 @@ class BlockAttempt:
         call = self.call
         if call.has_failed_check:
             return True
-        if call.answer is Answer.REPLY:  # a streaming server sends its status before the work, but 201 means done
+        if call.answer is REPLY:  # a streaming server sends its status before the work, but 201 means done
             return call.code != 201 and call.is_cut
         return call.kind is Kind.MESSAGE or self.is_2xx
 
@@ -104,14 +115,14 @@ class BlockAttempt:
         location = call.path if self.is_diverted else location
         return StoredAttempt(
             self.method,
-            _storable(self.path),
+            storable(self.path),
             None if self.is_unobserved else call.delivery,
             status,
             call.answer if status is None else None,
-            code and _storable(code),
+            code and storable(code),
             self.failed,
             call.decision is Decision.REJECTED,
-            location and _storable(re.split(r"[;,\s]", location)[0]),
+            location and storable(re.split(r"[;,\s]", location)[0]),
             tuple(hops),
             bool(location) and set() < _words(_last_segment(location)) <= _words(call.request.decode(errors="replace")),
         )
@@ -121,8 +132,10 @@ def _words(text: str) -> set[str]:
     return set(_WORD.findall(unquote(text).lower()))
 
 
-def _storable(text: str) -> str:
-    return redact(text)[:MAX_PATH_LENGTH].encode("utf-8", "backslashreplace").decode()
+def storable(text: str) -> str:
+    """Return a path or code as it is recorded: without secrets, and of bounded length."""
+    text = redact(text)[:MAX_PATH_LENGTH]
+    return text if text.isascii() else text.encode("utf-8", "backslashreplace").decode()
 
 
 class Statuses(NamedTuple):
@@ -140,9 +153,7 @@ class Statuses(NamedTuple):
             return True
         if attempt.failed or (self.refused and attempt.status in self.refused):
             return False
-        if attempt.call.answer is Answer.REPLY and is_acknowledgement(
-            attempt.call.code, trusts_202=self.is_asynchronous
-        ):
+        if attempt.call.answer is REPLY and is_acknowledgement(attempt.call.code, trusts_202=self.is_asynchronous):
             return True
         return attempt.status in self.acknowledged
 

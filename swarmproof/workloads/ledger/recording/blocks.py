@@ -2,7 +2,8 @@
 
 import functools
 import json
-from collections.abc import Callable
+import string
+from collections.abc import Callable, Collection
 from concurrent.futures import Future
 from typing import Any, Final
 from urllib.parse import quote, quote_plus
@@ -16,10 +17,21 @@ from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 
 #: A shorter ref could occur in an unrelated request by chance.
 MIN_SEARCHED_LENGTH: Final = 6
+_NEVER_ESCAPED: Final = f"{string.digits}{string.ascii_letters}-_.~".encode()
+_BEGUN: Final = Moment.BEGUN
 
 
 def _unseen(client: str) -> CallOutcome:
     return CallOutcome(Kind.UNSEEN, "", client, delivery=Delivery.UNSEEN)
+
+
+def _forms_of(ref: str) -> Collection[bytes]:
+    """Return the spellings of a ref that are looked for in requests."""
+    if len(ref) < MIN_SEARCHED_LENGTH:
+        return ()
+    if not (plain := ref.encode()).strip(_NEVER_ESCAPED):
+        return (plain,)
+    return {form.encode() for form in (ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1])}
 
 
 class Scope(CallLog):
@@ -28,7 +40,7 @@ class Scope(CallLog):
     in_block = True
 
     def __init__(self, blocks: list["Block"]) -> None:
-        super().__init__()
+        CallLog.__init__(self)
         self.blocks = blocks
         #: With the blocks in which each began: a stream's messages may follow when others are open.
         self.by_call: dict[CallOutcome, tuple[BlockAttempt, list[Block]]] = {}
@@ -38,13 +50,13 @@ class Scope(CallLog):
         self.by_call[call] = attempt, self.blocks[:]
         for block in self.blocks:
             block.attempts.append(attempt)
-        return super().add(call)
+        return CallLog.add(self, call)
 
     def examine(self, call: CallOutcome, part: bytes | bytearray) -> None:
         attempt, blocks = self.by_call[call]
         for block in blocks:
             for form in block.forms:
-                if form in part:
+                if part.find(form) >= 0:  # `in` first tries to read it as an integer
                     attempt.refs.add(block.ref)
 
     def note_traffic(self, data: bytes) -> None:
@@ -85,10 +97,10 @@ class Block:
     """Collects the attempts of one write, from its creation until `close`."""
 
     def __init__(self, ref: str) -> None:
-        LISTENERS.setdefault(Moment.BEGUN, [])  # otherwise clients report nothing
+        if _BEGUN not in LISTENERS:
+            LISTENERS[_BEGUN] = []  # otherwise clients report nothing
         self.ref = ref
-        forms = {ref} if ref.isascii() and ref.isalnum() else {ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1]}
-        self.forms = [form.encode() for form in forms] if len(ref) >= MIN_SEARCHED_LENGTH else []
+        self.forms = _forms_of(ref)
         self.attempts: list[BlockAttempt] = []
         self.greenlets: list[Any] = []
         self.jobs: list[Future[Any]] = []

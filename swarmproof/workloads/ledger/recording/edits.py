@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable
 
-from swarmproof.records.histories.block_traces import NOT_FOUND, BlockTrace
+from swarmproof.records.histories.block_traces import NOT_FOUND
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import UNOBSERVED_EDIT, LedgerLog
 from swarmproof.records.histories.operations import OK
@@ -43,7 +43,7 @@ class Edit(Write):
         """Its request may name the entry by an id instead of the ref."""
         return block.has_sent_ref or any(attempt.writes for attempt in block.attempts)
 
-    def _log_end(self, log: LedgerLog, status: str, trace: BlockTrace, writing: list[BlockAttempt], cause: str) -> None:
+    def _log_end(self, log: LedgerLog, status: str, trace: str, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
         statuses = self._statuses
         is_open = (not (statuses.acknowledges(one) or statuses.refuses(one)) for one in writing)

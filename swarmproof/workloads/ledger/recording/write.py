@@ -12,13 +12,13 @@ from gevent import GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
 from swarmproof.records.histories import ledgers as records
-from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending
+from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending, pack_reply
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
-from swarmproof.records.tracking.call_outcomes import GRPC, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.call_outcomes import ANSWERED, GRPC, HTTP, REPLY, CallOutcome, Decision, Delivery, Kind
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
     BlockAttempt,
@@ -26,6 +26,7 @@ from swarmproof.workloads.ledger.recording.attempts import (
     is_ambiguous,
     join_hops,
     outcome,
+    storable,
     times_sent,
     writing_attempts,
 )
@@ -71,7 +72,7 @@ class Usual:
 
 
 def key_text(ledger: str, what: str, value: object) -> str:
-    has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
+    has_text = isinstance(value, (str, int, float)) or type(value).__str__ is not object.__str__
     if isinstance(value, bool) or not has_text:
         raise TypeError(f"Ledger({ledger!r}): {what} must be a str, int or UUID, not {type(value).__name__}")
     text = as_text(value)
@@ -87,6 +88,7 @@ class Writer:
         self.name = name
         self.statuses = statuses
         self._events = recorder.events
+        self._log = LedgerLog(self._events, name) if self._events else None
         # Not from `random`, which scripts seed.
         self._prefix = f"r{secrets.token_hex(6)}"
         self._numbers = itertools.count()
@@ -109,7 +111,7 @@ class Writer:
     @property
     def log(self) -> LedgerLog | None:
         """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
-        return LedgerLog(self._events, self.name) if self._events and self.is_current else None
+        return self._log if self._events is recorder.events else None
 
     def declare_edits(self, *, reads_may_be_stale: bool) -> None:
         if not self._has_edits and (log := self.log):
@@ -185,7 +187,7 @@ class Write:
     def _log_begin(self, log: LedgerLog, client: int) -> int:
         return log.begin_write(client, self._ref, self._values)
 
-    def _log_end(self, log: LedgerLog, status: str, trace: BlockTrace, writing: list[BlockAttempt], cause: str) -> None:
+    def _log_end(self, log: LedgerLog, status: str, trace: str, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
         if status == OK:
             recorder.evidence.note_write(self._writer.name)
@@ -226,19 +228,52 @@ class Write:
         ):
             scope.note_unobserved(client)
         block.close()
+        self.usual.blocks += 1
+        self.usual.has_sent |= block.has_sent
+        if not kind and self._is_one_acknowledged_request(block):
+            self._acknowledge(block.attempts)
+        else:
+            self._conclude(block, kind)
+        if self._writer._has_edits:
+            note_block(self._writer.name, self._ref, self._id)
+
+    def _is_one_acknowledged_request(self, block: Block) -> bool:
+        """Return whether the block needs none of the rules about steps, retries, redirects and other clients."""
+        if len(block.attempts) != 1 or self._override or block.greenlets or block.jobs:
+            return False
+        attempt = block.attempts[0]
+        call = attempt.call
+        return (
+            call.kind is HTTP
+            and call.answer is REPLY
+            and call.delivery is ANSWERED
+            and not (call.previous_hop or call.lacks_setup or call.code == 207)
+            and (self._ref in attempt.refs if attempt.refs else self._id is not None or self.usual.evidence < 2)
+            and call.writes
+            and self._statuses.acknowledges(attempt)
+            and observe_imported_clients() == self._unobserved
+        )
+
+    def _acknowledge(self, writing: list[BlockAttempt]) -> None:
+        """Do what `_conclude` would do for one acknowledged request, in a fraction of the time."""
+        usual, call = self.usual, writing[0].call
+        usual.evidence = 2 if writing[0].refs or self._id is not None else 1
+        usual.steps, usual.has_acknowledged = 1, True
+        if log := self._writer.log:
+            if call.peer:
+                recorder.evidence.count_acknowledgement_by(address_of(*call.peer))
+            self._log_end(log, OK, pack_reply(call.request_type, storable(call.path), int(call.code or 0)), writing, "")
+
+    def _conclude(self, block: Block, kind: _Raised) -> None:
         block.attempts = join_hops(block.attempts, has_id=self._has_answered_id)
         writing, usual = self._writing(block), self.usual
         status = self._override or self._outcome(block, writing, kind)
-        usual.blocks += 1
-        usual.has_sent |= block.has_sent
         usual.has_acknowledged |= status == OK
         if status == OK and self._is_watched and not (block.attempts or usual.has_sent or self._override):
             block.on_late_request = self._retract
             block.watch()
         if log := self._writer.log:
             self._record(log, block, writing, status, kind)
-        if self._writer._has_edits:
-            note_block(self._writer.name, self._ref, self._id)
 
     def _record(self, log: LedgerLog, block: Block, writing: list[BlockAttempt], status: str, raised: _Raised) -> None:
         trace, cause = self._trace(block, writing, status, raised), ""
@@ -252,7 +287,7 @@ class Write:
             cause = self._cause(writing, raised)
             if self.usual.blocks == 1 and not (raised or trace.has_failure):  # all will end like this
                 self._writer.warn(f"only the script can tell the outcome of {trace.advice().text}")
-        self._log_end(log, status, trace, writing, cause)
+        self._log_end(log, status, trace.pack(), writing, cause)
 
     def assign(self, server_id: object) -> None:
         text = self._writer.key_text("an id", server_id)
