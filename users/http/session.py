@@ -128,7 +128,7 @@ class FastHttpSession(SessionState):
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.
         """
-        log = None  # that which wants to know the response
+        log = None  # set if a log needs the response, and not only the attempts
         is_wanted = LISTENERS and (method not in READING or INTERCEPTORS or OBSERVERS)
         if is_wanted:
             if INTERCEPTORS and not others.pop(_INTERCEPTED, False):
