@@ -44,6 +44,13 @@ def test_delays_add_up_keep_the_order_and_end_with_their_fault():
     assert impairer.next_due_s() is None
 
 
+def test_a_large_body_is_delayed_once():
+    sent = [packet(bytes(1_460))] * 14_000
+    impairer = impaired([Impairment(delay_s=0.2)], sent)
+    assert not list(impairer.due(0.199))
+    assert list(impairer.due(0.2)) == sent
+
+
 def test_queues_are_bounded(monkeypatch):
     monkeypatch.setattr(impairing, "MAX_QUEUE_BYTES", 3 * (40 + impairing.ENTRY_BYTES))
     monkeypatch.setattr(impairing, "MAX_KEPT_SEGMENTS", 2)

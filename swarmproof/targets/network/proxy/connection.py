@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 from swarmproof.targets.network.outside import Outside
 from swarmproof.targets.network.proxy.http_session import HttpSession
 from swarmproof.targets.network.proxy.loop import READ, WRITE
-from swarmproof.targets.network.proxy.pipeline import MAX_HELD_BYTES
 from swarmproof.targets.network.proxy.remote import Dial
 from swarmproof.targets.network.proxy.stream import Stream, close_socket
 
@@ -110,6 +109,8 @@ class Connection:
         for sock in (self.client, self.server):
             self._close(sock, reset=reset)
         self.client = self.server = None
+        self.up.discard()
+        self.down.discard()
 
     def broken(self, source: socket.socket | None, error: OSError | None = None) -> None:
         """One side is gone without a goodbye. A link that swallows does not tell the other one."""
@@ -138,6 +139,8 @@ class Connection:
         if self not in self.link.connections:
             return
         up, down = self.up, self.down
+        up.account()
+        down.account()
         if self.client is not None:
             reads = up.wants_to_read() and not self._has_unread_replies()
             mask = (READ if reads else 0) | (WRITE if down.backlog else 0)
@@ -154,7 +157,7 @@ class Connection:
         """A client that does not read would otherwise make the link's own replies pile up."""
         if self.http is None:
             return False
-        return self.http.is_full or (bool(self.link.rules) and self.down.held_bytes > 2 * MAX_HELD_BYTES)
+        return self.http.is_full or (bool(self.link.rules) and self.down.held_bytes > 2 * self.down.limit_bytes)
 
     def _new_session(self) -> HttpSession:
         def later(callback: Callable[[], None]) -> None:

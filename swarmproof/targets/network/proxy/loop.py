@@ -10,6 +10,8 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 
+from swarmproof.targets.network.proxy.buffers import Buffers
+
 READ = 1  # EPOLLIN and POLLIN
 WRITE = 4  # EPOLLOUT and POLLOUT
 MAX_READY = 256  # in one turn, before timers are looked at
@@ -23,6 +25,7 @@ class Loop:
     """
 
     def __init__(self) -> None:
+        self.buffers = Buffers()
         self._epoll = select.epoll() if hasattr(select, "epoll") else None
         self._poller = self._epoll or select.poll()
         self._callbacks: dict[int, Callable[[int], None]] = {}

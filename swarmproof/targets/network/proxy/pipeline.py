@@ -11,12 +11,11 @@ import struct
 from collections import Counter, deque
 from collections.abc import Callable, Iterable
 
+from swarmproof.targets.network.proxy.buffers import BASE_WINDOW_BYTES, ENTRY_BYTES, window_bytes
 from swarmproof.targets.network.proxy.toxics.kind import Kind, Toxic
 from swarmproof.targets.network.proxy.toxics.swap import Exchange
 from swarmproof.targets.network.proxy.toxics.table import TOXICS, needs_frames
 
-# What is held back of one stream. More is not read: the sender feels it, as it would on a slow link.
-MAX_HELD_BYTES = 1024 * 1024
 # Larger frames are passed on without being looked at as a whole.
 MAX_FRAME_BYTES = 1024 * 1024
 LENGTH_BYTES = 4
@@ -90,6 +89,14 @@ class Pipeline:
         self._partial = bytearray()
         self._queue: deque[tuple[float, bytes]] = deque()
         self._last_due_s = 0.0
+        self.window_bytes = window_bytes(
+            sum(toxic.latency_s for toxic in self._toxics),
+            min((toxic.bytes_per_s for toxic in self._toxics), default=0),
+        )
+
+    @property
+    def memory_bytes(self) -> int:
+        return self.held_bytes + len(self._queue) * ENTRY_BYTES + len(self._partial)
 
     def feed(self, data: bytes, now_s: float) -> None:
         """Bytes from the sender."""
@@ -137,19 +144,19 @@ class Pipeline:
             self.held_bytes += len(part)
 
     def ready(self, now_s: float) -> bytes:
-        """What may leave now."""
+        """Return the next data that may leave now. A large window leaves in parts, because joining copies it."""
         self._release_waiting(now_s)
         queue = self._queue
         if not queue or queue[0][0] > now_s:
             return b""
-        parts = []
-        while queue and queue[0][0] <= now_s:
+        parts, size = [], 0
+        while queue and queue[0][0] <= now_s and size < BASE_WINDOW_BYTES:
             parts.append(queue.popleft()[1])
+            size += len(parts[-1])
             if self.one_by_one:
                 break
-        data = b"".join(parts)
-        self.held_bytes -= len(data)
-        return data
+        self.held_bytes -= size
+        return b"".join(parts)
 
     def next_due_s(self) -> float | None:
         """When `ready` has something again; None when nothing is held."""
@@ -163,9 +170,14 @@ class Pipeline:
         self._release_waiting(float("inf"))
         self._release_partial(self._last_due_s)
         data = b"".join(part for _, part in self._queue)
-        self._queue.clear()
-        self.held_bytes = 0
+        self.discard()
         return data
+
+    def discard(self) -> None:
+        """Forget the queued data."""
+        self._queue.clear()
+        self._partial.clear()
+        self.held_bytes = 0
 
     def _release_waiting(self, now_s: float) -> None:
         """Frames that waited in vain for another go on as they are."""

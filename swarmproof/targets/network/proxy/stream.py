@@ -9,14 +9,14 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from swarmproof.targets.network.proxy.pipeline import MAX_HELD_BYTES, FrameTracker, Pipeline
+from swarmproof.targets.network.proxy.buffers import BASE_WINDOW_BYTES, READ_BYTES
+from swarmproof.targets.network.proxy.pipeline import FrameTracker, Pipeline
 from swarmproof.targets.network.proxy.toxics.kind import Direction, Mode, Toxic
 from swarmproof.targets.network.proxy.toxics.swap import Exchange
 
 if TYPE_CHECKING:
     from swarmproof.targets.network.proxy.connection import Connection
 
-READ_BYTES: Final = 64 * 1024
 # One thread, one recv at a time: a buffer of its own for each would only be allocated and thrown away.
 _BUFFER = bytearray(READ_BYTES)
 _VIEW = memoryview(_BUFFER)
@@ -58,6 +58,8 @@ class Stream:
         self._tracker = FrameTracker() if connection.link.framed else None
         self._timer_s: float | None = None
         self._plain = False
+        self._buffers = connection.loop.buffers
+        self._accounted_bytes = 0
         self._rewrite = flow.rewrite
 
     def set_pipeline(self) -> None:
@@ -90,6 +92,23 @@ class Stream:
     def held_bytes(self) -> int:
         return len(self.backlog) + (self._pipeline.held_bytes if self._pipeline is not None else 0)
 
+    @property
+    def limit_bytes(self) -> int:
+        return self._buffers.limit_bytes(BASE_WINDOW_BYTES if self._pipeline is None else self._pipeline.window_bytes)
+
+    def account(self) -> None:
+        """Update this stream's part of the shared memory."""
+        used_bytes = len(self.backlog) + (self._pipeline.memory_bytes if self._pipeline is not None else 0)
+        self._buffers.used_bytes += used_bytes - self._accounted_bytes
+        self._accounted_bytes = used_bytes
+
+    def discard(self) -> None:
+        """Free the data of a closed connection. A timer keeps the stream itself alive until its delay is over."""
+        self.backlog = bytearray()
+        if self._pipeline is not None:
+            self._pipeline.discard()
+        self.account()
+
     def end_here(self) -> None:
         """Read no more, and pass on the end after what is held."""
         self._ended = True
@@ -98,7 +117,7 @@ class Stream:
     def wants_to_read(self) -> bool:
         if self._ended or self.flow.mode == "stall":
             return False
-        return self.held_bytes < MAX_HELD_BYTES if self._pipeline is not None else not self.backlog
+        return self.held_bytes < self.limit_bytes if self._pipeline is not None else not self.backlog
 
     def holds_back(self) -> bool:
         """Whether the source has sent something that was not read."""
@@ -205,7 +224,9 @@ class Stream:
             return
         flow.carried_bytes += sent
         if sent < len(data):
-            self.backlog += memoryview(data)[sent:]
+            # After a heal the backlog is a whole window, too large to copy for each send.
+            self.backlog = data if isinstance(data, bytearray) else bytearray(data)
+            del self.backlog[:sent]
             self.connection.update()
 
     def _drain(self) -> None:

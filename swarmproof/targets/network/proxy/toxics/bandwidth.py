@@ -19,6 +19,7 @@ class Bandwidth(Kind):
     def __init__(self, toxic: Toxic, stream: "Pipeline") -> None:
         super().__init__(toxic, stream)
         self.most_bytes = max(1, int(toxic.size_bytes * STEP_S))
+        self.bytes_per_s = toxic.size_bytes
         self._free_at_s = 0.0
 
     @classmethod

@@ -3,6 +3,7 @@
 A new toxic is a subclass of `Kind` in a file of its own, and a line in `table.py`.
 """
 
+import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar, Literal, NamedTuple
 
@@ -47,6 +48,8 @@ class Kind:
 
     #: So many bytes may leave together; 0 for any number.
     most_bytes = 0
+    #: The highest throughput that the toxic allows.
+    bytes_per_s = math.inf
     #: When `given_back` has what waits here; None while nothing does.
     due_s: float | None = None
 
@@ -76,6 +79,11 @@ class Kind:
         return False
 
     # What it does to one stream.
+
+    @property
+    def latency_s(self) -> float:
+        """The longest delay that the toxic adds without limiting the throughput."""
+        return 0.0
 
     def on_frame(self, frame: bytes, now_s: float) -> Sequence[bytes]:
         """The frames that go on in place of this one."""

@@ -19,6 +19,10 @@ class Latency(Kind):
             raise ValueError(f"more than {MAX_LATENCY_S:g} s is not a latency")
         return Toxic(cls.name, "down", delay_s=delay_s, jitter_s=jitter_s)
 
+    @property
+    def latency_s(self) -> float:
+        return self.toxic.delay_s + self.toxic.jitter_s
+
     def leaves_at(self, due_s: float, size: int, piece: int) -> float:
         self.stream.hits[self.name] += 1
         jitter_s = self.toxic.jitter_s

@@ -17,6 +17,8 @@ class Slicer(Kind):
     def __init__(self, toxic: Toxic, stream: "Pipeline") -> None:
         super().__init__(toxic, stream)
         self.most_bytes = toxic.size_bytes
+        if toxic.delay_s:
+            self.bytes_per_s = toxic.size_bytes / toxic.delay_s
         stream.one_by_one = True
 
     @classmethod
