@@ -28,6 +28,7 @@ LIBRARY_MEMBERS: Final = {
         "_sock",
         "_state",
     },
+    "swarmproof/load/locust_adapter/fast_requests/": {"_container", "_cookies", "_method", "_store", "_wait"},
     "swarmproof/systems/redis/sentinels.py": {"_sock"},  # redis-py
     "users/f00d/metrics.py": {"_buckets"},  # prometheus_client
     "users/http/cookies.py": {"_rest"},  # http.cookiejar

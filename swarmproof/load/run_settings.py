@@ -38,6 +38,8 @@ class RunSettings:
     unscheduled_classes: Sequence[str] = ()
     #: How long the schedule of `--rate` waits for users to become ready.
     ready_within_s: float = 0.0
+    #: `--fast-requests`.
+    fast_requests: bool = False
     #: The mark under which the run is registered at each existing cluster, by the cluster's group.
     cluster_marks: Mapping[str, str] = field(default_factory=dict)
 

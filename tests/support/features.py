@@ -18,6 +18,7 @@ FEATURES = {
         "running/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",
     ),
     # Users
+    "--fast-requests": both("end_to_end/test_fast_requests.py::test_a_healthy_and_a_lossy_ledger_match_the_server"),
     "EnvelopeUser, the engine": (
         "users/dishonest/test_envelope.py::test_an_honest_twin_gives_no_failure",
         "users/dishonest/test_envelope.py::test_every_misdeed_is_counted_under_its_name",

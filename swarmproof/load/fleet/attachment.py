@@ -25,7 +25,7 @@ from swarmproof.load.fleet.conclusion.summary import stream_of
 from swarmproof.load.fleet.joining.admission import admit_workers
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.joining.introduction import introduce_workers
-from swarmproof.load.fleet.load_control import busy_poll
+from swarmproof.load.fleet.load_control import busy_poll, fast_requests
 from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
 from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
@@ -68,6 +68,7 @@ def _add_options(parser: Any) -> None:
         include_in_web_ui=False,
     )
     busy_poll.add_options(parser)
+    fast_requests.add_options(parser)
     thresholds.add_options(parser)
     tolerances.add_options(parser)
     name_limit.add_options(parser)
@@ -95,6 +96,7 @@ def _on_init(environment: Any, **_: Any) -> None:
         extension.loading.period.listen(environment.events)
     WorkerStop(environment)
     name_limit.NameLimit(environment)
+    environment.events.test_start.add_listener(fast_requests.on_test_start)
     if isinstance(extension, Commander):
         MemoryWatch(environment)
         extend_html_report(extension.html_sections)

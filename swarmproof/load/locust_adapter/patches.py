@@ -42,6 +42,13 @@ def around(owner: Any, name: str) -> Callable[[Function], None]:
     return install
 
 
+def add_lazy_attribute(owner: type, name: str, make: Function) -> None:
+    """Give instances that lack this attribute the value `make(instance)`, when it is first read."""
+    attribute = functools.cached_property(make)
+    attribute.__set_name__(owner, name)
+    setattr(owner, name, attribute)
+
+
 def without_wrapper(owner: Any, name: str) -> Function:
     """Return a function as it would be without our wrapper, unless somebody else has wrapped that in turn."""
     function: Function = getattr(owner, name)

@@ -136,6 +136,8 @@ class LoadInfo(JsonRecord):
     stages_s: float | None = None
     has_shape: bool = False
     has_warm_up: bool = False
+    #: Whether `--fast-requests` was given. Observations say where it did not apply.
+    fast_requests: bool = False
     #: The end of the plan's `warm_up`, or with `--reset-stats` when all users were running.
     warm_up_end_ns: int | None = None
 
@@ -192,6 +194,8 @@ class LoadInfo(JsonRecord):
     #: The share of its time for which a worker was stopped by its pod's CPU limit.
     generator_throttled_share: float | None = None
     generator_advice: str | None = None
+    #: Whether the test had an `HttpUser` without `--fast-requests`, and no known obstacle to that option.
+    fast_requests_would_help: bool = False
     #: The seconds of the monotonic clock in which it was overloaded.
     lagged_seconds: Sequence[int] = ()
     #: With `--receive-times kernel`: whether the kernel timestamped the replies.

@@ -134,6 +134,8 @@ def start_time(contents: Contents) -> float | None:
 
 def differences(a: Contents, b: Contents) -> Iterator[Difference]:
     """What the runs were told: plan by key, seed, versions, host. Addresses and times always differ: left out."""
+    if a.info.load.fast_requests != b.info.load.fast_requests:  # a run of plain Locust has no plan
+        yield Difference("--fast-requests", *("on" if run.info.load.fast_requests else "off" for run in (a, b)))
     found = 0
     of_b = b.info.setup()
     for what, of_a in a.info.setup().items():

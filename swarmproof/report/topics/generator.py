@@ -19,6 +19,8 @@ def generator_lines(load: dict[str, Any]) -> list[str]:
     if info.damaged:
         return ["the load generator's statistics cannot be read"]
     lines = [_early_end(info), _own_delay(info), busy_seconds_text(info), arrivals_text(load), clock_text(load)]
+    if info.fast_requests:
+        lines.append("the load ran with --fast-requests")
     if info.kernel_times is False:
         lines.append("--receive-times kernel is unavailable, so response times end when the generator read the reply")
     lines.append(unanswered_text(info.unanswered.to_json()))

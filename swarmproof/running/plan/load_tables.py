@@ -142,6 +142,8 @@ class LoadTable(BaseModel):
     """Environment variables for the locustfile. References such as `{postgres.url}` are replaced."""
     engine: bool = False
     """Drive all connections in one loop instead of running tasks, for throughput."""
+    fast_requests: bool = False
+    """Send the requests of Locust's `HttpUser` [with less CPU time](../guides/performance.md#fast-requests)."""
     options: dict[str, Option] = {}
     """Options of the scenario, as `depth = 8` for `--depth 8`; a list gives several values."""
 
@@ -179,4 +181,5 @@ class LoadTable(BaseModel):
     def locust_options(self) -> dict[str, Option]:
         """`options`, and those that the other keys stand for."""
         counts: dict[str, Option] = {} if self.rate_counts == "auto" else {"rate_counts": self.rate_counts}
-        return {**counts, **self.options, **({"engine": True} if self.engine else {})}
+        flags = {"engine": self.engine, "fast_requests": self.fast_requests}
+        return {**counts, **self.options, **{name: True for name, is_set in flags.items() if is_set}}

@@ -64,10 +64,11 @@ OPTIONAL = {
     "locust.contrib.fasthttp.FastResponse.iter_events",
     "requests.models.Response.iter_events",
 }
-#: Wrapped only for workers in pods, and when swarmproof starts Locust. httpx adds three if the script imports it.
+#: Wrapped only for workers in pods, for --fast-requests, and when swarmproof starts Locust. httpx would add three.
 SOMETIMES = {
     "os": "access lstat stat",
     "pdb": "set_trace",
+    "requests.sessions.Session": "request",
     "locust.user.task.TaskSet": "__init__",
     "locust.main": "load_locustfile setup_logging",
     "locust.argument_parser.LocustArgumentParser": "error parse_known_args",
@@ -82,6 +83,7 @@ SCRIPT = """
 import __main__, colorsys, functools, locust, swarmproof
 from swarmproof import Ledger, Resource, invariant
 from swarmproof.load.locust_adapter import parsers, startup, task_walk
+from swarmproof.load.locust_adapter.fast_requests import switch
 from swarmproof.load.locust_adapter.runtime import debugger, path_watch
 
 orders = Ledger("orders", read=lambda client: [])
@@ -99,6 +101,7 @@ class Customer(locust.User):
         path_watch.watch_paths(lambda _: False, print)
         parsers.intercept_parsing(print, print, print)
         task_walk.walk_task_sets()
+        switch.turn_on(print)
         debugger.debug_on(None, print)
         startup.load_without_working_directory()
         startup.wrap_logging_setup(print)

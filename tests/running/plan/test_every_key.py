@@ -76,6 +76,7 @@ OF_LOAD = {
     "host": "kv://127.0.0.1:2",
     "env": {"A": "b"},
     "engine": True,
+    "fast_requests": True,
     "options": {"depth": 2},
 }
 OF_FAULT = {

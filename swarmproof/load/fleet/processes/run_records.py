@@ -11,6 +11,7 @@ from locust.runners import MasterRunner
 
 from swarmproof.core.details import wants_details
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
+from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.rate_scope import rate_scope
 from swarmproof.load.fleet.monitoring.progress import progress_line
 from swarmproof.load.fleet.processes.load_end import LoadEnd
@@ -186,6 +187,7 @@ class RunRecords:
             end_ns=self.end_ns or time.monotonic_ns(),
             end_time=load.end_time or time.time(),
             aborted=self.ending.aborted,
+            fast_requests_would_help=fast_requests.would_help(environment),
             used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
             errors=[RequestError.from_json(one) for one in errors_of(environment.runner)],
         )

@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.fleet.startup.run_directory import scenario_of
@@ -36,6 +37,7 @@ def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], 
         stages_s=stages_s(environment),
         has_shape=environment.shape_class is not None,
         has_warm_up=RunSettings.of(options).is_warming_up,
+        fast_requests=fast_requests.is_requested(options),
     ).to_json()
 
 

@@ -84,7 +84,12 @@ GROUPS: Final = {
         "f00d_retry_jitter": "Retry jitter",
         "f00d_metrics_port": "Metrics port",
     },
-    "Load generator": {"engine": "Fast engine", "busy_poll": "Busy polling", "receive_times": "Reply timestamps"},
+    "Load generator": {
+        "engine": "Fast engine",
+        "fast_requests": "Fast HttpUser requests",
+        "busy_poll": "Busy polling",
+        "receive_times": "Reply timestamps",
+    },
 }
 _PLACES: Final = {name: (group, label) for group, labels in GROUPS.items() for name, label in labels.items()}
 

@@ -33,6 +33,11 @@ def observe_locusts_libraries() -> None:
     wrap(requests.Session, "send", _noting_graphql_errors)
 
 
+def continue_attempt(connection: http.client.HTTPConnection, attempt: tuple[CallLog, CallOutcome] | None) -> None:
+    """Observe the response to a request that was written directly to the connection's socket."""
+    setattr(connection, _ATTEMPT, attempt)
+
+
 def _noting_graphql_errors(send: Function) -> Function:
     def observed(*arguments: Any, **named: Any) -> Any:
         response = send(*arguments, **named)
@@ -99,7 +104,7 @@ def _observe_http_client() -> None:
         if not (attempt := vars(connection).pop(_ATTEMPT, None)):
             return original(connection)
         log, call = attempt
-        call.peer = peer_of(connection.sock)
+        call.peer = call.peer or peer_of(connection.sock)
         try:
             response = original(connection)
             log.end_http(

@@ -1,0 +1,31 @@
+"""Turns the fast path on and off. The modules that use private parts of the libraries are imported only if tested."""
+
+import functools
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from swarmproof.load.locust_adapter.fast_requests.obstacles import Obstacle, find_obstacle
+
+if TYPE_CHECKING:
+    from swarmproof.load.locust_adapter.fast_requests.session import FastPath
+
+_path: "FastPath | None" = None
+
+
+def turn_on(report: Callable[[Obstacle], None]) -> None:
+    """Use the fast path from now on. `report` is called once for each obstacle, now or when a request meets it."""
+    global _path
+    turn_off()
+    if obstacle := find_obstacle():
+        report(obstacle)
+        return
+    from swarmproof.load.locust_adapter.fast_requests import session
+
+    _path = _path or session.FastPath()
+    _path.report = functools.cache(report)
+
+
+def turn_off() -> None:
+    """The wrapper stays in place, since a script may have wrapped it in turn."""
+    if _path:
+        _path.report = None
