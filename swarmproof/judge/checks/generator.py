@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_arrivals
+from swarmproof.judge.checks.load.sizing import advice_on_processes, size_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
@@ -22,10 +23,12 @@ from swarmproof.judge.kinds import (
 from swarmproof.judge.verdict import VALID, Examined, grouped
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import TERMINATED, Ending
+from swarmproof.records.run.run_info import RunInfo
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -44,6 +47,7 @@ _MAX_BACKLOG_S = 0.5
 
 #: A generator that used less of a core than this was not late because of its own work.
 IDLE_CPU_SHARE = 0.25
+REMEDY_IF_HELD_UP = "run on a machine with idle cores, or remove calls that block the event loop"
 
 _REASONS_NAMED = 3
 _PATHS_NAMED = 10
@@ -63,7 +67,9 @@ def assess(case: "Case") -> Assessment | None:
     evidence |= load.generator_figures()
     troubles = _shortages(case, evidence)
     if dropped > 0:
-        troubles.append(Message(f"the generator dropped {dropped} arrivals that it could not issue in time"))
+        troubles.append(
+            _missed_arrivals(case, f"the generator dropped {dropped} arrivals that it could not issue in time")
+        )
     if load.rate_counts == TASKS:
         troubles += _of_tasks(case)
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
@@ -105,7 +111,7 @@ def assess(case: "Case") -> Assessment | None:
     if advice := load.generator_advice:
         reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
-    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *_lag(load), *found)
+    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *_lag(case), *found)
     finding = Finding.of(NAME, VALID, reason)
     result = Assessment(NAME, [finding], evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return apply_rulings(result, Accounting(case).rule_on(observations))
@@ -117,20 +123,33 @@ def was_held_up(load: LoadInfo) -> bool:
     return load.generator_cpu_share is not None and load.generator_cpu_share < IDLE_CPU_SHARE and not is_throttled
 
 
-def remedy_for_lag(load: LoadInfo) -> str:
-    if was_held_up(load):
-        return "run on a machine with idle cores, or remove calls that block the event loop"
+def remedy_for_lag(info: RunInfo, latency: LatencyStore | None) -> str:
+    sizing = size_load(info.load, latency)
+    if sizing.processes:
+        return advice_on_processes(sizing, info)
+    if was_held_up(info.load):
+        return REMEDY_IF_HELD_UP
+    if sizing.cores:
+        return f"start the users more slowly (-r), {REMEDY_IF_HELD_UP}"
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
 
 
-def _lag(load: LoadInfo) -> Iterator[Observation]:
+def _missed_arrivals(case: "Case", text: str) -> Message:
+    """Arrivals are missed for lack of CPU time or of users. If neither explains it, the kind's remedy applies."""
+    sizing = size_load(case.info.load, case.latency)
+    for_users = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
+    return Message(text, for_users if sizing.users else advice_on_processes(sizing, case.info), details=text)
+
+
+def _lag(case: "Case") -> Iterator[Observation]:
+    load = case.info.load
     if (lag_s := load.hub_lag_p99_s or 0.0) > MAX_HUB_LAG_S:
         why = f"its event loop woke up to {lag_s:.2f} s late"
         if was_held_up(load):
             used = f"it used only {load.generator_cpu_share:.0%} of a core"
             why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
         text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
-        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(load))
+        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(case.info, case.latency))
 
 
 def _some(paths: Sequence[str]) -> str:
@@ -143,7 +162,7 @@ def _of_tasks(case: "Case") -> Iterator[Message]:
     issued, unissued = load.issued or 0, load.unissued or 0
     length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
     if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * _MAX_BACKLOG_S):
-        yield Message(f"{grouped(unissued)} tasks were due and had no free user when the load ended")
+        yield _missed_arrivals(case, f"{grouped(unissued)} tasks were due and had no free user when the load ended")
     if (load.tasks_without_request or 0) >= issued:
         text = f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
         yield Message(text, SEE_REQUESTS, details=text)

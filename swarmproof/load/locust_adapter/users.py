@@ -12,6 +12,7 @@ from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST
 from locust.user.users import PytestUser
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.records.tracking.user_life import count_think_time
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
 RUNNING: Final = LOCUST_STATE_RUNNING
@@ -80,13 +81,23 @@ def is_between_tasks(greenlet: Any) -> bool:
 
 
 def never_thinks(user_class: Any) -> bool:
-    """Whether it has no `wait_time` or Locust's `constant(0)`: the number is in the closure of what `constant` made."""
+    """Whether it has no `wait_time` or Locust's `constant(0)`."""
     wait_time = getattr(user_class, "wait_time", None)
-    if wait_time is None:
-        return True
-    if not getattr(wait_time, "__qualname__", "").startswith("constant.<locals>"):
-        return False
-    return [cell.cell_contents for cell in wait_time.__closure__ or ()] == [0]
+    return wait_time is None or _argument_of("constant", wait_time) == 0
+
+
+def pacing_s(user: Any) -> float:
+    """Return the period of a user with `constant_pacing` or `constant_throughput`, and 0 for any other."""
+    return _argument_of("constant_pacing", getattr(user, "wait_time", None)) or 0.0
+
+
+def _argument_of(factory: str, wait_time: Any) -> float | None:
+    """Return the number from which this function of Locust has made `wait_time`. It is in the closure."""
+    if getattr(wait_time, "__qualname__", "").startswith(f"{factory}.<locals>"):
+        match [cell.cell_contents for cell in wait_time.__closure__ or ()]:
+            case [int() | float() as seconds]:
+                return float(seconds)
+    return None
 
 
 def wrap_sleep(wrap: Callable[[Sleep], Sleep]) -> None:
@@ -97,6 +108,8 @@ def wrap_sleep(wrap: Callable[[Sleep], Sleep]) -> None:
 
 def _paced(locust_sleep: Sleep, pace_class: type[Any]) -> Sleep:
     def _sleep(self: Any, seconds: float) -> None:
+        if seconds > 0:
+            count_think_time(seconds)
         user = self.user
         pace: Any = getattr(user, "pace", None)
         if not isinstance(pace, pace_class):  # a user class of somebody else's may have a `pace` of its own

@@ -60,6 +60,10 @@ class ClassAccount:
     started: int = 0
     #: The users that were still in the think time after their first task when the load ended.
     in_first_think_time: int = 0
+    #: The sum of the think times that `wait_time` asked for.
+    think_s: float = 0.0
+    #: The period of `constant_pacing` or `constant_throughput`, whose think times shrink when tasks are late.
+    pacing_s: float = 0.0
     ends: Counter[UserEnd] = field(default_factory=Counter)
     #: How often each task was begun; 0 for one that was only declared.
     tasks: Counter[str] = field(default_factory=Counter)
@@ -100,6 +104,8 @@ class ClassAccount:
             "waiting": dict(self.waiting),
             "started": self.started,
             "in_first_think_time": self.in_first_think_time,
+            "think_s": self.think_s,
+            "pacing_s": self.pacing_s,
             "ends": [[*end, count] for end, count in self.ends.items()],
             "tasks": dict(self.tasks),
             "unrunnable": sorted(self.unrunnable),
@@ -122,6 +128,8 @@ class ClassAccount:
             self.waiting[int(second) + shift_s] += int(count)
         self.started += int(plain.get("started", 0))
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))
+        self.think_s += float(plain.get("think_s", 0))
+        self.pacing_s = float(plain.get("pacing_s", self.pacing_s))
         for second, cause, detail, line, tasks, count in plain.get("ends", ()):
             self.ends[UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))] += int(count)
         for name, count in plain.get("tasks", {}).items():

@@ -191,6 +191,9 @@ class LoadInfo(JsonRecord):
     unread_p99_s: float | None = None
     unread_max_s: float | None = None
     generator_cpu_share: float | None = None
+    #: The processes that ran users, and their CPU time in the measured period.
+    generator_processes: int = 0
+    generator_cpu_s: float = 0.0
     #: The share of its time for which a worker was stopped by its pod's CPU limit.
     generator_throttled_share: float | None = None
     generator_advice: str | None = None

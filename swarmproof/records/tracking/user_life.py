@@ -89,6 +89,12 @@ def note_request_name(life: UserLife | None, operation: str) -> None:
         recorder.evidence.load.classes[life.class_name].start_requests.add(operation)
 
 
+def count_think_time(seconds: float) -> None:
+    """Count a think time that the current user begins."""
+    if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+        recorder.evidence.load.classes[life.class_name].think_s += float(seconds)
+
+
 def note_error(message: str) -> None:
     """Note an error that the script of the current user has logged."""
     if (life := life_of(getcurrent())) and not (life.failure and life.failure.cause is EndCause.FAILED_REQUEST):

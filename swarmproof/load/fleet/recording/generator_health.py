@@ -13,7 +13,7 @@ import gevent
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
-from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE, remedy_for_lag, was_held_up
+from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_held_up
 from swarmproof.load.fleet.recording.throttling import throttled_s
 from swarmproof.load.fleet.startup.jobs import POD_VARIABLE
 from swarmproof.records.clock import read_clock, shift_ns
@@ -144,6 +144,7 @@ class _Figures(NamedTuple):
     unread_replies: float
     unread_p99_s: float
     unread_max_s: float
+    cpu_s: float
     cpu_share: float
     throttled_share: float
 
@@ -179,6 +180,7 @@ class ProcessHealth:
             unread_replies=self._unread.total,
             unread_p99_s=self._unread.percentile_us(99) / 1e6,
             unread_max_s=self._unread.max_us / 1e6,
+            cpu_s=self._cpu_s,
             cpu_share=self._cpu_s / self._wall_s,
             throttled_share=self._throttled_s / self._wall_s,
         )
@@ -246,6 +248,8 @@ class Health:
             unread_p99_s=round(self.unread_p99_s(), 6) if self.knows_unread else None,
             unread_max_s=round(self.unread_max_s(), 6) if self.knows_unread else None,
             generator_cpu_share=round(self.cpu_share(), 3),
+            generator_processes=len(self._figures),
+            generator_cpu_s=round(sum(process.cpu_s for process in self._figures.values()), 3),
             generator_throttled_share=round(self.throttled_share(), 3) or None,
             generator_advice=self.advice(),
             lagged_seconds=sorted(self.lagged)[:LAGGED_KEPT],
@@ -264,7 +268,7 @@ class Health:
             return ""
         load = LoadInfo(generator_cpu_share=self.cpu_share(), generator_throttled_share=self.throttled_share())
         if was_held_up(load):
-            return f"the load generator {limits[0]}, although it used little CPU: {remedy_for_lag(load)}"
+            return f"the load generator {limits[0]}, although it used little CPU: {REMEDY_IF_HELD_UP}"
         return (
             f"the load generator is at its limit: a process {' and '.join(limits)}; "
             "the measured latencies include its own delays, so spread the users over more workers or lower the load"

@@ -19,7 +19,7 @@ from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
-from swarmproof.load.locust_adapter.users import is_between_tasks
+from swarmproof.load.locust_adapter.users import is_between_tasks, pacing_s
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
 from swarmproof.records.recorder import recorder
@@ -106,6 +106,7 @@ class UserCensus:
             self._listed_classes.add(class_name)
             account = recorder.evidence.load.classes[class_name]
             account.unrunnable |= unrunnable_functions(user)
+            account.pacing_s = pacing_s(user)
             for name in declared_tasks(user):
                 account.count_task(name, 0)
 

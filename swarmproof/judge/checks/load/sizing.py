@@ -1,0 +1,103 @@
+"""Computes how many processes or users a load needs, as advice for a generator that fell behind.
+
+The CPU time of the work that was done is extrapolated to the work that was asked for.
+"""
+
+import math
+from typing import Final, NamedTuple
+
+from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.load_account import ClassAccount
+from swarmproof.records.measurements.offered import TASKS
+from swarmproof.records.rates import parse_stages
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import Machine, RunInfo
+
+#: How busy the advised processes or users would be. The rest is for bursts, and for requests that cost more when the
+#: process sleeps between them.
+UTILIZATION: Final = 0.7
+#: Users without think time keep any number of processes busy. The advised number leaves this event loop lag.
+_FULL_THROTTLE_LAG_S: Final = 0.125
+#: The most that a request costs with --fast-requests, relative to its cost without (docs/measurements.md).
+_FAST_REQUESTS_COST: Final = 0.5
+
+
+class Sizing(NamedTuple):
+    """What the requested load needs. `processes` and `users` are 0 if the run had enough, or if that is unknown."""
+
+    #: Infinite for users without think time.
+    cores: float = 0.0
+    processes: int = 0
+    users: int = 0
+    #: Whether the run's processes could have been enough with --fast-requests.
+    fits_with_fast_requests: bool = False
+
+
+def size_load(load: LoadInfo, latency: LatencyStore | None) -> Sizing:
+    """Runs of releases up to 0.3.0 lack the CPU time, and get an empty result."""
+    if latency is None or not load.generator_cpu_s or not (requests := sum(latency.measured().outcomes())):
+        return Sizing()
+    had, users = max(1, load.generator_processes - len(load.lost_workers)), 0
+    classes = latency.evidence.load.classes
+    if load.rate and load.issued:
+        peak = max(max(stage.first_per_s, stage.last_per_s) for stage in parse_stages(load.rate))
+        rate = peak * sum(latency.outcomes()) / load.issued
+        users = math.ceil(peak * _arrival_s(load, latency) / UTILIZATION)
+    else:
+        # All but the quickest response include the generator's delays.
+        reply_s = latency.histogram(kind=SERVICE).min_us / 1e6
+        rate = sum(_request_rate(account, reply_s) for account in classes.values())
+    cores = rate * load.generator_cpu_s / requests
+    if math.isfinite(cores):
+        processes = cores / UTILIZATION
+    else:
+        is_busy = (load.generator_cpu_share or 0.0) > UTILIZATION
+        processes = max(had + 1, had * (load.hub_lag_p99_s or 0.0) / _FULL_THROTTLE_LAG_S) if is_busy else had
+    if processes <= had:
+        return Sizing(cores, users=users if users > load.target_users else 0)
+    fits = load.fast_requests_would_help and processes * _FAST_REQUESTS_COST <= had
+    return Sizing(cores, math.ceil(processes), fits_with_fast_requests=fits)
+
+
+def _request_rate(account: ClassAccount, reply_s: float) -> float:
+    """Return the requests a second that the users of a closed load would send without waiting for the generator."""
+    requests, tasks = sum(map(sum, account.requests.values())), account.tasks.total()
+    if not (requests and tasks):
+        return 0.0
+    if not (account.pacing_s or account.think_s):
+        return math.inf
+    waiting_s = requests * reply_s
+    user_s = max(waiting_s, tasks * account.pacing_s) if account.pacing_s else waiting_s + account.think_s
+    return max(account.asked.values(), default=0) * requests / user_s
+
+
+def _arrival_s(load: LoadInfo, latency: LatencyStore) -> float:
+    """Return for how long an arrival occupies its user, on average."""
+    if load.rate_counts == TASKS:
+        activity = latency.evidence.activity
+        return activity[TASK_US].total() / 1e6 / max(1, activity[TASKS_ENDED].total())
+    times = latency.histogram(kind=SERVICE)
+    return times.sum_us / 1e6 / max(1, times.total)
+
+
+def advice_on_processes(sizing: Sizing, info: RunInfo) -> str:
+    """Return "" if the run had enough processes."""
+    if not (count := sizing.processes):
+        return ""
+    planned = info.stored_plan.load
+    is_remote = any(not clock.shared for clock in (info.load.clocks or {}).values())
+    cpus = info.host.cpus if isinstance(info.host, Machine) else None
+    step = f"use {'--workers' if planned.locustfile else '--processes'} {count}"
+    if not planned.kubernetes:
+        if is_remote:
+            step = f"run {count} workers"
+        elif cpus and count > cpus:
+            step += f" on a machine with more than {cpus} {'core' if cpus == 1 else 'cores'}"
+    if sizing.fits_with_fast_requests:
+        step = f"add --fast-requests, or {step}"
+    elif info.load.fast_requests_would_help:
+        step += ", or fewer with --fast-requests"
+    if math.isinf(sizing.cores):
+        return f"{step}; users without a wait_time take all the CPU time that they get"
+    return f"{step}: this load needs about {sizing.cores:.1f} cores"
