@@ -59,6 +59,7 @@ def main(behaviour: str, host: str, port: str, *database: str) -> None:
     if behaviour == LOOPS and poisoned.exists():
         leave(1)
     time.sleep(float(os.environ.get("START_S", "0")))
+    ThreadingHTTPServer.request_queue_size = 128  # a full queue would look like a database that is gone
     threading.Thread(target=ThreadingHTTPServer((host, int(port)), Handler).serve_forever, daemon=True).start()
     log("healthy")
     if behaviour in (DEGRADES, PERIODIC):
