@@ -21,9 +21,10 @@ from swarmproof.load.fleet.joining.archive import locate, unpack, within
 from swarmproof.load.fleet.joining.curve import find_master
 from swarmproof.load.fleet.joining.download import connection_to
 from swarmproof.load.fleet.joining.messages import MASTER_VARIABLE, Files, Offer
-from swarmproof.load.fleet.joining.notices import printable
+from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import digest_of
 from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
+from swarmproof.records.plain_text import printable
 from swarmproof.running.launcher.worker_folder import private_folder, remove_abandoned_folders
 from swarmproof.targets.runtime.ending import Terminated, handling, terminating_signals
 from swarmproof.targets.runtime.errors import TargetError
@@ -85,7 +86,7 @@ class WorkerHost:
 
     def _work(self, address: MasterAddress, offer: Offer, archive: bytes) -> None:
         if offer["refusal"]:
-            raise TargetError(f"the master refused this worker: {printable(offer['refusal'])}")
+            raise TargetError(f"the master refused this worker: {printable(offer['refusal'][:MAX_PEER_CHARS])}")
         key = fleet_key()
         channel = "encrypted" if key else f"without {KEY_VARIABLE}: not encrypted, and no modules or data are sent"
         self.say(f"joining the run at {self.master} ({channel})")

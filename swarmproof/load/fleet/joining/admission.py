@@ -10,12 +10,13 @@ from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.messages import Decision, Failure, Introduction, OfferRequest, version_mismatch
-from swarmproof.load.fleet.joining.notices import NOTICES, printable
+from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
 from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import MessageFilter, filter_worker_messages, refuse_worker
 from swarmproof.load.own_options import is_planned
+from swarmproof.records.plain_text import printable
 from swarmproof.records.run.load_kinds import DIFFERENT_FILES, DIFFERENT_SCRIPT
 from swarmproof.records.run.observations import Observation, append_observation
 
@@ -132,11 +133,11 @@ class Admission:
         return Decision(refusal=reason, warnings=[])
 
     def _record_mismatch(self, worker: str) -> None:
-        host, mismatch = printable(_host_of(worker)), self._mismatches[worker]
+        host, mismatch = printable(_host_of(worker)[:MAX_PEER_CHARS]), self._mismatches[worker]
         if (run := self._environment.swarmproof.run) and (run.path, host, mismatch) not in self._recorded:
             self._recorded.add((run.path, host, mismatch))
             kind = DIFFERENT_SCRIPT if mismatch.is_other_version else DIFFERENT_FILES
-            text = printable(f"a worker on {host} ran other code than the master: {mismatch.text}")
+            text = printable(f"a worker on {host} ran other code than the master: {mismatch.text}"[:MAX_PEER_CHARS])
             append_observation(run, Observation(kind, host, text))
 
     def _send(self, worker: str, kind: str, data: object) -> None:

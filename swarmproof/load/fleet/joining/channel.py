@@ -17,8 +17,9 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.fleet_key import KEY_VARIABLE, FleetKeyError, fleet_key, key_environment, take_key
 from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.curve import find_master, key_pairs, secure_worker
-from swarmproof.load.fleet.joining.notices import NOTICES, printable
+from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.locust_adapter.channel.sockets import around_download, prepare_sockets, socket_of
+from swarmproof.records.plain_text import printable
 
 #: Where ZeroMQ asks whether a client is allowed (RFC 27, ZAP). Without a socket there, it allows every client.
 _AUTHENTICATOR: Final = "inproc://zeromq.zap.01"
@@ -37,7 +38,7 @@ def secure_channel() -> None:
 
 def exit_with_error(message: str) -> NoReturn:
     """End this Locust process, from any greenlet."""
-    print(f"error: {printable(message)}", file=sys.stderr)
+    print(f"error: {printable(message[:MAX_PEER_CHARS])}", file=sys.stderr)
     sys.exit(EXIT_HARNESS)
 
 

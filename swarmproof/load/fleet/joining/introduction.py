@@ -16,10 +16,11 @@ from swarmproof.load.fleet.joining.messages import (
     Introduction,
     version_of,
 )
-from swarmproof.load.fleet.joining.notices import printable
+from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import describe_script
 from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
 from swarmproof.load.own_options import is_planned
+from swarmproof.records.plain_text import printable
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -63,4 +64,4 @@ class _Introducer:
             exit_with_error(f"the master refused this worker: {decision['refusal']}")
         self._is_admitted = True
         for warning in decision["warnings"]:
-            logger.warning("this worker joins, but %s", printable(warning))
+            logger.warning("this worker joins, but %s", printable(warning[:MAX_PEER_CHARS]))

@@ -5,17 +5,13 @@ from contextlib import suppress
 from typing import Final
 
 from swarmproof.load.fleet.startup.script_output import announce_fleet
+from swarmproof.records.plain_text import printable
 
 logger = logging.getLogger("swarmproof.fleet")
 
 #: Peers decide how many there are, and parts of their text.
 _MAX_NOTICES: Final = 200
-_MAX_CHARS: Final = 2000
-
-
-def printable(text: str) -> str:
-    """Return a peer's text as one line that cannot control a terminal."""
-    return "".join(char if char.isprintable() else " " for char in text[:_MAX_CHARS])
+MAX_PEER_CHARS: Final = 2000
 
 
 class _Notices:
@@ -25,7 +21,7 @@ class _Notices:
 
     def show(self, text: str, level: int = logging.WARNING) -> None:
         """Show each text once."""
-        if (text := printable(text)) in self._shown or len(self._shown) >= _MAX_NOTICES:
+        if (text := printable(text[:MAX_PEER_CHARS])) in self._shown or len(self._shown) >= _MAX_NOTICES:
             return
         self._shown.add(text)
         if len(self._shown) == _MAX_NOTICES:
