@@ -52,6 +52,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         web_port=resolved.web_port if request.web else None,
         hosts=hosts,
         targets=addresses,
+        portless_targets=[target.name for target in targets if target.kind == "command" and not target.address],
         links=links,
         is_host_fixed=any(target.why_missed_by(None) is not None for target in targets),
         launch=request.launch,

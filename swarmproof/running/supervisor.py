@@ -38,6 +38,7 @@ from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.network.links import LinkControl, NetworkFactory, is_client_link
 from swarmproof.targets.runtime.control import ControlError, ControlServer, Reply, Request
+from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, State
 from swarmproof.targets.tables import TargetTable
@@ -84,6 +85,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self._faults: dict[int, FaultRecord] = {}
         self.guard = Guard()
         self.deaths: list[tuple[Node, str]] = []
+        self._deaths_lock, self._is_starting, self._failed_node = threading.Lock(), False, ""
         # What targets did by themselves, such as replacing a leader: the time (monotonic ns) and a description.
         self.actions: list[tuple[int, str]] = []
         # Set to end the run, as `swarmproof down` does; the main thread waits for it.
@@ -193,11 +195,25 @@ class Supervisor(AbstractContextManager["Supervisor"]):
                 raise
             self.say(f"`swarmproof status`, `fault`, `heal` and `down` will not reach this run: {error}")
         share = self.private.share_listeners if self.private else None
-        start_all(self.targets, self.say, self._start_order, share)
+        self._is_starting = True
+        try:
+            start_all(self.targets, self.say, self._start_order, share)
+        except BaseException as error:
+            self._end_start(error.dead_node if isinstance(error, TargetNotStarted) else "")
+            raise
+        self._end_start("")
         if self.private is not None:
             self.private.publish(self.targets)
             self.say(ADDRESS_NOTE)
         self._start_sampler()
+
+    def _end_start(self, failed_node: str) -> None:
+        """Print the deaths during the start, except the one that its error describes."""
+        with self._deaths_lock:
+            self._is_starting, self._failed_node = False, failed_node
+            for node, message in self.deaths:
+                if node.name != failed_node:
+                    self.say(message)
 
     def _route_ports(self, launch: Launch) -> None:
         taken = {member.endpoint[1] for target in self.targets for member in target.members if member.endpoint}
@@ -321,8 +337,10 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         if self.engine.explains_death(child):
             return
         self.service_watch.note_exit(child, message, follows_fault=self.follows_fault())
-        self.deaths.append((child, message))
-        self.say(message)
+        with self._deaths_lock:
+            self.deaths.append((child, message))
+            if not self._is_starting and child.name != self._failed_node:
+                self.say(message)
 
     def deadline(self) -> Deadline:
         """The latest recovery deadline of this test, by what is known so far."""

@@ -148,7 +148,8 @@ def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None
     assert re.fullmatch(r"http://127.0.0.1:\d+", target.address)
     target.stop()
     with pytest.raises(
-        TargetNotReady, match=r"did not answer GET http://127.0.0.1:\d+/missing with .* status 404 .*DOCTYPE"
+        TargetNotReady,
+        match=r"did not answer GET http://127.0.0.1:\d+/missing with .* status 404 .*DOCTYPE.* on 127.0.0.1:",
     ):
         page_server(around, "/missing", ready_within_s=5).start()
 

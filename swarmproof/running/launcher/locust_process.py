@@ -93,6 +93,7 @@ class Load:
     pods: RemoteJob | None = None  # a started Job, whose pods run the workers
     is_host_fixed: bool = False
     warm_up_s: float = 0.0
+    portless_targets: Sequence[str] = field(default=(), kw_only=True)
     has_faults: bool = False
     folder: Path = Path()  # of the plan
     worker_files: Sequence[str] = ()  # further files for remote workers, relative to `folder`
@@ -163,6 +164,7 @@ class LocustFleet:
             load.is_host_fixed,
             load.warm_up_s,
             holds_last_stage=has_run_time and load.has_faults,
+            portless_targets=load.portless_targets,
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []

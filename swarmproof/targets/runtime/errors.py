@@ -8,6 +8,9 @@ class TargetError(Exception):
 class TargetNotStarted(TargetError):
     """The process could not be started, or was gone before it was ready."""
 
+    #: The node whose exit the message describes, if any.
+    dead_node = ""
+
 
 class TargetNotReady(TargetError):
     """The process runs and does not answer."""

@@ -1,4 +1,4 @@
-"""What the kernel shows of a local process: its signal masks and its descendants."""
+"""What the kernel shows of a local process: its signal masks, descendants and listening sockets."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -50,3 +50,13 @@ def kill_descendant(pid: int, descendant: int) -> bool:
                 process.kill()
                 return True
     return False
+
+
+def listening_addresses(pids: list[int]) -> list[str]:
+    """Return the TCP addresses on which these processes listen, as far as the system shows them."""
+    addresses: set[tuple[str, int]] = set()
+    for pid in pids:
+        with suppress(psutil.Error):
+            sockets = psutil.Process(pid).net_connections("tcp")
+            addresses.update(sock.laddr for sock in sockets if sock.status == psutil.CONN_LISTEN)
+    return [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host, port in sorted(addresses)]

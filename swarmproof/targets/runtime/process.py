@@ -15,7 +15,7 @@ from swarmproof.core.redaction.logs import WITHHELD, are_logs_private, quote_out
 from swarmproof.targets.runtime.ending import is_hangup_ignored
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
-from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant
+from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant, listening_addresses
 from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
 from swarmproof.targets.runtime.node import Child, Delivery, FailedProbe, Node, NodeSpec, Result, Usage
@@ -28,6 +28,8 @@ KILL_WITHIN_S = 5.0
 # Between two looks at a log or two probes. Death is waited for meanwhile, so this delays only readiness.
 LOOK_AGAIN_S = 0.01
 TAIL_LINES = 5
+# A program that cannot start often prints the reason first, and then its usage or a stack trace.
+_HEAD_LINES = 8
 QUOTED_CHARS = 500
 TAIL_BYTES = 16 * 1024
 SCAN_BYTES = 1024 * 1024
@@ -232,13 +234,17 @@ class ChildProcess:
         deadline = time.monotonic() + timeout_s
         while True:
             if self._exited.is_set():
-                raise TargetNotStarted(self._sentence_about_end("did not start"))
+                error = TargetNotStarted(self._sentence_about_end("did not start"))
+                error.dead_node = self.name
+                raise error
             result = probe()
             if result:
                 return result
             if time.monotonic() > deadline:
                 log = describe_log(self.log_path, self.last_lines(1))
                 attempt = f"{_describe_attempt(result)}; " if isinstance(result, FailedProbe) else ""
+                if attempt and (addresses := listening_addresses(self.pids())):
+                    attempt += f"it listens on {', '.join(addresses)}; "
                 raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {attempt}{log}")
             self._exited.wait(LOOK_AGAIN_S)
 
@@ -365,4 +371,7 @@ class ChildProcess:
         if self.went_to_background and not self._leaves:
             how += " and left processes in the background, which were killed"
             how += "" if verb == "died" else f"; {STAY_IN_FOREGROUND}"  # a failed start has no `next` line
-        return f"{self.name} {verb}: it {how}; {describe_log(self.log_path, self.last_lines())}"
+        lines = self.last_lines(TAIL_LINES if verb == "died" else TAIL_BYTES)
+        if len(lines) > _HEAD_LINES + TAIL_LINES:
+            lines[_HEAD_LINES:-TAIL_LINES] = ["..."]
+        return f"{self.name} {verb}: it {how}; {describe_log(self.log_path, lines)}"

@@ -36,6 +36,14 @@ def measured(left: str, right: str, store: LatencyStore, start: int, end: int) -
     return measure(store, read_limit(left, right), [(start, end)])
 
 
+@pytest.mark.parametrize(
+    ("left", "right", "is_explained"),
+    [("fail_ratio", "> 1%", True), ("rate", "< 1", True), ("rate", "> 1", False), ("p99", "< 1s", False)],
+)
+def test_a_limit_in_the_unusual_direction_is_explained(left: str, right: str, is_explained: bool) -> None:
+    assert (f"{left} {right}" in read_limit(left, right).explain_direction(0)) == is_explained
+
+
 def test_a_limit_is_read_with_everything_in_it() -> None:
     assert read_limit("p99.9{envelope echo} over 10s", "<= 5ms abort") == Limit(
         "p99.9{envelope echo} over 10s", "<= 5ms abort", "p99.9", "envelope echo", None, 10, "<=", 0.005, "ms", True

@@ -135,6 +135,16 @@ class Limit:
         note = name_note(store, self.operation) if store else ""
         return f"{self.left} is {value}, the limit is {self.right}{seconds}{note}"
 
+    def explain_direction(self, measured: float) -> str:
+        """Return the next step if a rate was too high or another figure too low, and otherwise ""."""
+        if self.is_upper != (self.metric == "rate"):
+            return ""
+        bound, sign = ("a lower", ">") if self.is_upper else ("an upper", "<")
+        return (
+            f"a threshold states what must hold: this one requires {self}, and the value was "
+            f"{self._rounded(measured)}{self.unit or ''}; for {bound} limit, write {sign}"
+        )
+
     def _rounded(self, measured: float) -> str:
         """Return four digits in the limit's unit, or as many as show on which side of the limit the value is."""
         number, bound = (float(f"{one / _UNITS[self.unit]:.15g}") for one in (measured, self.value))

@@ -155,7 +155,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     if not limit.holds(measured):
         is_of_failures = limit.metric in limits.RATIOS and limit.is_upper and measured > 0 and not samples.info
         step = see_failures(measured, has_faults=bool(case.faults)) if is_of_failures else ""
-        return Result(measured, False, Message(text, step, details=text))
+        return Result(measured, False, Message(text, step or limit.explain_direction(measured), details=text))
     if (blocked_s := _unreported_wait_s(case, samples)) > measured and not limit.holds(blocked_s):
         return Result(
             blocked_s, False, Message(f"{limit.show(blocked_s, whole)} (a user was still waiting in its client)")

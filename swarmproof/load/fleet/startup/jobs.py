@@ -38,6 +38,8 @@ class PlanContext(NamedTuple):
     warm_up_s: float = 0.0
     #: Whether the rate's last stage goes on until the run time, for which faults are scheduled.
     holds_last_stage: bool = False
+    #: The commands that have no address, because the plan gives them no port.
+    portless_targets: Sequence[str] = ()
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":

@@ -57,7 +57,13 @@ def apply_plan(
         [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks_host(one)]
     )
     if without and environment.web_ui is None:
-        refuse(f"no host for {' and '.join(without)}: set one with --host, in [load] or in the class")
+        remedy = "set one with --host, in [load] or in the class"
+        if names := " and of ".join(context.portless_targets):
+            remedy = (
+                f"the command of {names} has no {{port}}, so its address is unknown; "
+                "pass it {port}, or set the target's `port` or the `host` of [load]"
+            )
+        refuse(f"no host for {' and '.join(without)}: {remedy}")
     for host in {environment.host or one.host for one in environment.user_classes if is_http(one)}:
         if host and "://" not in host:
             refuse(f"the host {host} has no scheme: write http://{host}")

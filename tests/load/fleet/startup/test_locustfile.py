@@ -65,6 +65,8 @@ def test_locusts_settings_cannot_replace_a_checked_host() -> None:
 def test_who_has_no_host_is_named_and_others_need_none() -> None:
     with pytest.raises(ValueError, match=r"^no host for Page0 and Page2"):
         applied(PlanContext([], True, {}), None, "http://a", None)
+    with pytest.raises(ValueError, match=r"shop has no \{port\}"):
+        applied(PlanContext([], True, {}, portless_targets=["shop"]), None)
     assert applied(PlanContext([], True, {}), None, base=User).host is None
 
 
