@@ -195,7 +195,7 @@ class Client(BaseClient):
         #: When the latest request was sent that did not use `_call`.
         self.last_sent_ns = 0
         if Rehearsal.journal:
-            self._encode = Rehearsal.journal.noting_payloads(self._encode, self.payload_of)  # type: ignore[method-assign]
+            self._encode = Rehearsal.journal.noting_payloads(self._encode, self)  # type: ignore[method-assign]
             if self.failover is None and self.connect_deadline_s == CONNECT_DEADLINE_S:
                 self.connect_deadline_s = 0.0  # one attempt, since there is no fault to outlast
 

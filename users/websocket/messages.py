@@ -75,6 +75,8 @@ class _ErrorObject(ServerError):
 class MessagesSession(WebSocketSession):
     """Separates replies from pushes, which go to `on_own` instead of the connection if that is given."""
 
+    reply_matcher = "reply_to"
+
     def __init__(
         self, endpoint: Endpoint, user: "WebSocketMessagesUser", on_own: "Callable[[Any, int], None] | None" = None
     ) -> None:

@@ -60,6 +60,8 @@ class Session:
     malformed_kind: str = SHAPE
     #: The notice of a server that turns a connection away: nothing that was sent on it was or will be done.
     turned_away: str = "server at capacity"
+    #: What decides whether a message is a reply or a push, as `swarmproof try` names it.
+    reply_matcher: str = "the codec"
 
     error: RemoteProtocolError | None = None
     #: Set when the server has said goodbye: the text of what that means for a request under way.

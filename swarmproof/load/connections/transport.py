@@ -39,9 +39,8 @@ _REFUSALS: Final = {
 }
 
 # OpenSSL's words for an answer that is no TLS, of its versions before and since 3.2.
-_TLS_REASONS: Final = dict.fromkeys(
-    ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"), "the server on that port does not speak TLS"
-)
+NOT_TLS_REASONS: Final = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+_TLS_REASONS: Final = dict.fromkeys(NOT_TLS_REASONS, "the server on that port does not speak TLS")
 
 
 class Endpoint(NamedTuple):

@@ -152,7 +152,10 @@ class TaskWalk:
         is_due = partial(self._is_due, holder)
         tasks = _tasks_of(task_set.user if holder is self._user_class else task_set)
         if not tasks:  # the script chooses them itself, or Locust raises its error
-            yield type(task_set).get_next_task(task_set)
+            choose = type(task_set).get_next_task
+            if not any("get_next_task" in vars(base) for base in holder.__mro__ if not _is_locusts(base)):
+                self._observer.begin("tasks" if holder is self._user_class else f"{holder.__name__}.tasks", choose)
+            yield choose(task_set)
         elif isinstance(task_set, MarkovTaskSet):
             yield (current := tasks[0])
             while path := next((path for path in _paths(holder, current) if is_due(path[-1])), None):
@@ -188,6 +191,10 @@ class TaskWalk:
         task = getattr(task, "func", task)  # functools.partial
         name = str(getattr(task, "__name__", None) or getattr(task, "name", type(task).__name__))
         return name if holder is self._user_class else f"{holder.__name__}.{name}"
+
+
+def _is_locusts(kind: type) -> bool:
+    return kind.__module__.startswith("locust.")
 
 
 def _tasks_of(holder: Any) -> list[Any]:

@@ -16,15 +16,15 @@ from gevent import get_hub, getcurrent
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.shared_logins import hide_in_logs
-from swarmproof.load.fleet.recording.exchanges import RawExchange
+from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchange
 from swarmproof.load.fleet.recording.observers import is_observing
 from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
-from swarmproof.load.recording.failures import ConnectFailed, SetupFailed
+from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.load.rehearsal.captures import Capture, Traffic
-from swarmproof.load.rehearsal.variables import values_at
+from swarmproof.load.rehearsal.variables import script_frames, values_at
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
-from swarmproof.records.examples.steps import Began, Step, write_entry
+from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
 from swarmproof.records.recorder import recorder
@@ -37,6 +37,8 @@ _MAX_VERBOSE_REQUESTS: Final = 200
 _MAX_FEED_LINES: Final = 5
 #: So many of the latest requests are kept, to show a write that a reader misses.
 _MAX_WRITES: Final = 1_000
+#: So many requests are shown as the evidence for one problem.
+_MAX_EVIDENCE: Final = 3
 _UNREPORTED: Final = "sent, but never reported: catch_response=True needs a `with` block"
 
 
@@ -52,6 +54,19 @@ class OpenStep:
     captures: list[Capture] = field(default_factory=list)
     #: The responses of `catch_response=True` whose with-blocks have not begun.
     unreported: list[tuple[Any, Capture]] = field(default_factory=list)
+    is_logging_in: bool = False
+    #: The script's lines in which a reader or invariant raised.
+    statements: list[str] = field(default_factory=list)
+
+    def add_origin(self, error: BaseException) -> None:
+        self.statements = script_lines(reversed(script_frames(error)))
+        self.add_values(error)
+
+    def mark_evidence(self, text: str = "") -> None:
+        """Have the replies shown to the latest requests that contain this text, other than a login's."""
+        found = [capture for capture in self.captures if not capture.is_login and text in capture.raw.sent_text()]
+        for capture in found[-_MAX_EVIDENCE:]:
+            capture.is_evidence = True
 
     def add_values(self, error: BaseException) -> None:
         self.result.details = self.result.details or [("where", text) for text in values_at(error)]
@@ -75,6 +90,8 @@ class Actor:
 
     step: OpenStep | None = None
     traffic: Traffic = field(default_factory=Traffic)
+    #: The first POST of `on_start`, which is shown once if a later step is denied.
+    first_post: Capture | None = None
 
 
 def script_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
@@ -84,6 +101,10 @@ def script_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
         f"{Path(file).name}:{number}  {linecache.getline(file, number).strip()}"
         for file, number in dict.fromkeys(places)
     ]
+
+
+def _is_websocket(session: Any) -> bool:
+    return hasattr(session, "frame")
 
 
 def _calling_place() -> str:
@@ -133,7 +154,19 @@ class Journal:
         actor = getattr(getcurrent(), "rehearsal_actor", None)
         if actor is not None and (step := actor.step) is not None:
             actor.step = None
+            self._recall_login(actor, step)
             self._close(step)
+
+    def _recall_login(self, actor: Actor, step: OpenStep) -> None:
+        """A login can fail with status 200, or return a token that the script does not use."""
+        requests = [capture for capture in step.captures if capture.is_http]
+        if step.result.name == "on_start":
+            actor.first_post = next((capture for capture in requests if capture.key[0] == "POST"), None)
+        is_denied = any(capture.raw.error and capture.raw.status in DENIED for capture in requests)
+        if is_denied and actor.first_post and not actor.first_post.raw.error:
+            login = replace(actor.first_post, is_login=True).redacted(self._credentials([actor.first_post, *requests]))
+            step.result.details += [("on_start sent", login.sent), ("on_start got ", login.got)]
+            actor.first_post = None
 
     @contextlib.contextmanager
     def step(self, name: str, owner: str = "", *, is_optional: bool = False) -> Iterator[OpenStep]:
@@ -148,10 +181,23 @@ class Journal:
         self._earlier_secrets, self._secrets = Credentials([*self._secrets, *self._earlier_secrets]).values, {}
         self.user_number += 1
 
-    def sent_with(self, text: str) -> str:
-        """Return the first request of a user that contained this text, redacted; or ""."""
-        capture = next((capture for capture in self._writes if text in capture.raw.sent_text()), None)
-        return capture.redacted(self._credentials([capture])).sent if capture else ""
+    def requests_for(self, ref: str) -> list[Request]:
+        """Return the first and the latest requests of the blocks with this ref, or else the first that contained it."""
+        found = [capture for capture in self._writes if ref in capture.refs]
+        found = found or [capture for capture in self._writes if ref in capture.raw.sent_text()][:1]
+        del found[1 : 1 - _MAX_EVIDENCE]
+        return self.redacted(found)
+
+    def was_omitted(self, ref: str) -> bool:
+        """Return whether the requests of a ref's blocks are known in full, and none contains it."""
+        sent = [capture for capture in self._writes if ref in capture.refs]
+        texts = [capture.raw.sent_text() for capture in sent if capture.is_http or capture.raw.body is not None]
+        is_complete = len(texts) == len(sent) > 0 and all(len(text) < DETAILED_CHARS for text in texts)
+        return is_complete and ref.isalnum() and not any(ref in text for text in texts)
+
+    def redacted(self, captures: list[Capture]) -> list[Request]:
+        shared = self._credentials(captures).values
+        return [capture.redacted(Credentials([*capture.secrets(), *shared])) for capture in captures]
 
     def _credentials(self, captures: list[Capture]) -> Credentials:
         secrets = (secret for capture in captures for secret in capture.secrets())
@@ -167,6 +213,9 @@ class Journal:
             if not was_entered(response):
                 self._add(step, capture)
                 step.fail(f"{_UNREPORTED} ({capture.place})")
+        if problems := step.result.problems:
+            unquoted = [line for line in step.statements if line.partition("  ")[2] not in problems[-1]]
+            problems[-1] = "\n".join([problems[-1], *unquoted])
         self._add_violations(step)
         if step.captures or step.result.problems or step.result.notes or not step.is_optional:
             self.has_failure |= step.result.has_failed
@@ -186,7 +235,7 @@ class Journal:
                 for texts in (step.result.problems, step.result.notes)
             )
             host = safe_text(step.result.host, REPLY_CHARS, credentials)
-            requests = [each.redacted(Credentials([*each.secrets(), *credentials.values])) for each in step.captures]
+            requests = self.redacted(step.captures)
             details = [(label, safe_text(text, REPLY_CHARS, credentials)) for label, text in step.result.details]
             write_entry(
                 replace(step.result, requests=requests, problems=problems, notes=notes, host=host, details=details)
@@ -211,6 +260,13 @@ class Journal:
         capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push)
         capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)
         capture.has_failed_setup = isinstance(exception, SetupFailed)
+        cause = exception.cause if capture.has_failed_setup else exception
+        capture.raised = cause.error if isinstance(cause, UserCodeRaised) else None
+        capture.is_consequence = capture.has_failed_setup and any(
+            str(cause) == earlier.raw.error for earlier in step.captures
+        )
+        capture.is_login = step.is_logging_in
+        capture.refs = tuple(block.ref for block in getattr(current_log(), "blocks", ()))
         self._add(step, capture)
         if not (is_push or is_observing()) and (request_type != "GET" or current_log() is not None):
             self._writes.append(capture)
@@ -258,21 +314,34 @@ class Journal:
             title = ": ".join(filter(None, (place.exception, str(exception))))
             self.current.fail("\n".join([title, *reversed(script_lines(walk_tb(exception.__traceback__)))]))
 
-    def noting_payloads(
-        self, encode: Callable[..., Any], payload_of: Callable[[Any], Any] | None = None
-    ) -> Callable[..., Any]:
-        """Wrap a client's encoder, whose last argument is the request."""
+    def noting_payloads(self, encode: Callable[..., Any], client: Any = None) -> Callable[..., Any]:
+        """Wrap an encoder whose last argument is the request: that of a `Client`, or else a serializer."""
 
         def noting(*arguments: Any) -> Any:
-            self._actor.traffic.payload = payload_of(arguments[-1]) if payload_of else arguments[-1]
-            self._actor.traffic.pushed = b""
-            return encode(*arguments)
+            traffic = self._actor.traffic
+            traffic.begin_request(client.payload_of(arguments[-1]) if client else arguments[-1])
+            result = encode(*arguments)
+            if client and not _is_websocket(client.connection.session):  # a masked frame could not be redacted
+                traffic.note_encoded(result[1])
+            return result
 
         return noting
 
     def watch_session(self, session: Any) -> None:
-        """Keep the handshake and the incoming bytes of a new connection."""
+        """Keep the handshake and the traffic of a new connection."""
         actor, opening, receive = self._actor, session.opening, session.receive_data
+        actor.traffic.reply_matcher = session.reply_matcher
+        if _is_websocket(session):
+            actor.traffic.is_websocket = True
+            method = "pack" if hasattr(session, "pack") else "frame"
+            frame = getattr(session, method)
+
+            def noting_message(message: Any) -> Any:
+                if getcurrent() is not get_hub():
+                    self._actor.traffic.note_encoded(message)
+                return frame(message)
+
+            setattr(session, method, noting_message)
 
         def noting_opening() -> bytes:
             actor.traffic.opening, actor.traffic.greeting = opening(), bytearray()
@@ -283,8 +352,10 @@ class Journal:
             self._receiver = actor
             actor.traffic.add(data, is_handshake=not session.ready)
             messages = receive(data)
+            actor.traffic.note_messages(messages or ())
             if reason := getattr(session, "close_reason", ""):
                 actor.traffic.closing = f"close {session.close_code}: {reason}"
             return messages
 
         session.opening, session.receive_data = noting_opening, noting_data
+        session.read_single_reply = lambda _: None  # this shortcut would bypass `noting_data`

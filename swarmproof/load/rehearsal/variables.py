@@ -7,6 +7,7 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal
 from inspect import getattr_static
 from traceback import walk_tb
+from types import FrameType
 from typing import Any, Final
 from uuid import UUID
 
@@ -26,11 +27,16 @@ _BRACKETS: Final[dict[Any, str]] = {dict: "{}", list: "[]", tuple: "()", set: "{
 _UNKNOWN: Final = object()
 
 
+def script_frames(error: BaseException) -> list[tuple[FrameType, int]]:
+    """Return the script's frames and lines, the innermost last. A reader's exception arrives within another."""
+    frames = [(frame, line) for frame, line in walk_tb(error.__traceback__) if is_users(frame)]
+    return frames or (script_frames(error.__context__) if error.__context__ else [])
+
+
 def values_at(error: BaseException) -> list[str]:
     """Return texts such as "rows = 10" for the script's innermost statement. They still need `safe_text`."""
-    frames = [(frame, line) for frame, line in walk_tb(error.__traceback__) if is_users(frame)]
-    if not frames:  # a reader's exception arrives within another
-        return values_at(error.__context__) if error.__context__ else []
+    if not (frames := script_frames(error)):
+        return []
     frame, line = frames[-1]
     try:
         nodes = _statement(ast.parse("".join(linecache.getlines(frame.f_code.co_filename))), line)
@@ -45,12 +51,15 @@ def values_at(error: BaseException) -> list[str]:
 
 
 def _statement(tree: ast.AST, line: int) -> list[ast.AST]:
-    """Return the nodes of the innermost statement at this line, without its blocks."""
+    """Return the nodes of the innermost statement at this line, without its blocks and what it only assigns to."""
     found = [
         node for node in ast.walk(tree) if isinstance(node, ast.stmt) and node.lineno <= line <= (node.end_lineno or 0)
     ]
     parts = ast.iter_child_nodes(found[-1]) if found else ()
-    return [node for part in parts if isinstance(part, ast.expr | ast.withitem) for node in ast.walk(part)]
+    nodes = [node for part in parts if isinstance(part, ast.expr | ast.withitem) for node in ast.walk(part)]
+    if found and isinstance(found[-1], ast.AugAssign):  # it reads its target
+        return nodes
+    return [node for node in nodes if not isinstance(getattr(node, "ctx", None), ast.Store)]
 
 
 def _inner_names(nodes: list[ast.AST]) -> Iterator[str]:
@@ -69,6 +78,10 @@ def _describe(node: ast.AST, scope: Mapping[str, Any]) -> Iterator[str]:
         holder, names = _look_up(node.value, scope)
         if _container(holder) is dict and not _feed_of(holder):
             yield f"{ast.unparse(node.value)} has the keys {_text(list(dict.keys(holder)), names)}"
+        elif _feed_of(holder) and type(key := _look_up(node.slice, scope)[0]) is str:
+            # Only a column that the script itself names is certain to be no secret.
+            alike = (name for name in dict.keys(holder) if name.strip().lower() == key.strip().lower())
+            yield from (f"{ast.unparse(node.value)} has the column {name!r}" for name in alike)
 
 
 def _look_up(node: ast.AST, scope: Mapping[str, Any]) -> tuple[Any, tuple[str, ...]]:
@@ -112,7 +125,7 @@ def _parts(value: Any, names: tuple[str, ...], depth: int) -> Iterator[str]:
         plain = value.decode(errors="replace") if isinstance(value, bytes | bytearray) else str(value)
         yield HIDDEN if value and any(is_secret(name, plain) for name in names) else repr(value)
     elif file := _feed_of(value):
-        yield f"<a row of {file}, whose first line names the columns>"
+        yield f"<a row of {file}, whose first line names {len(value)} column{'s' * (len(value) != 1)}>"
     elif (kind := _container(value)) and depth:
         yield _BRACKETS[kind][0]
         fields = getattr_static(value, "_fields", ()) if kind is tuple else ()  # those of a named tuple

@@ -78,6 +78,15 @@ def safe_line(text: str, chars: int = LINE_CHARS, credentials: Credentials | Non
     return printable(safe_text(text, chars, credentials))[:chars]
 
 
+def safe_bytes(data: bytes, chars: int, credentials: Credentials) -> str:
+    """As `safe_line`, but every line ending and tab is visible. Anything but plain text becomes hex."""
+    text = decoded(data, chars + MARGIN_BYTES, "utf-8")
+    if _NOT_TEXT.search(text[:chars]):
+        return as_hex(data, chars, credentials)
+    shown = hide(text[:chars], [span for span in credentials.find(text) if span[0] < chars])
+    return repr(shown) + (_CUT if len(text) > chars else "")
+
+
 def decoded(data: bytes, chars: int, charset: str = "utf-8-sig") -> str:
     """Return the first `chars` characters. An unknown charset is read as UTF-8."""
     start = data[: 4 * chars]
@@ -95,6 +104,10 @@ def is_binary(text: str) -> bool:
 def as_hex(data: bytes, chars: int, credentials: Credentials) -> str:
     size = (chars - len(_HEX)) // 3
     digits = [f"{byte:02x}" for byte in data[:size]]
-    for start, end in credentials.find(data[: size + MARGIN_BYTES].decode("latin-1")):
+    searched = data[: size + MARGIN_BYTES]
+    spans = credentials.find(searched.decode("latin-1"))
+    for value in credentials.values:  # binary data has no word boundaries
+        spans += (found.span() for found in re.finditer(re.escape(value.encode(errors="replace")), searched))
+    for start, end in spans:
         digits[start:end] = ["**"] * len(digits[start:end])
     return _HEX + " ".join(digits) + (_CUT if len(data) > size else "")

@@ -5,9 +5,12 @@ import os
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
-from swarmproof.records.examples.exchange import Exchange
+from swarmproof.records.examples.exchange import Exchange, page_text
 
 _MARK: Final = "try  "
+HTML_MARK: Final = "(HTML, text only)"
+#: The HTTP statuses that refuse a request for its credentials.
+DENIED: Final = ("401", "403", "407")
 
 
 @dataclass
@@ -28,10 +31,40 @@ class Request:
     is_push: bool = False
     #: False if there was no connection to send it on.
     was_sent: bool = True
+    #: The scheme and host of an HTTP request.
+    origin: str = ""
+    #: The exact bytes of a failed request, after encoding.
+    encoded: str = ""
+    #: The first pushes that came while it waited in vain. If no reply came: their number, and what classified them.
+    pushes: list[str] = field(default_factory=list)
+    push_count: int = 0
+    reply_matcher: str = ""
+    #: Whether the reply is the text of an HTML page without its markup.
+    is_stripped: bool = False
+    #: Whether the server answered a TLS handshake with something else.
+    lacks_tls: bool = False
+    #: Whether its error only repeats an exception or an earlier request's failure.
+    is_consequence: bool = False
+    #: Whether a `login=` function sent it.
+    is_login: bool = False
+    #: Whether its reply led to the step's problem. Without any such request, the latest is shown.
+    is_evidence: bool = False
 
     @property
     def sent(self) -> str:
         return f"{self.exchange.request} {self.exchange.request_body}".rstrip()
+
+    @property
+    def got(self) -> str:
+        return f"{self.exchange.status} {self.plain_reply}".strip()
+
+    @property
+    def plain_reply(self) -> str:
+        """The reply; of an HTML page, the text with a mark."""
+        reply = self.exchange.reply
+        head, body = (reply.partition("\n")[0], reply.partition("\n\n")[2]) if self.is_handshake else ("", reply)
+        text = page_text(body)
+        return " ".join(filter(None, (head, HTML_MARK if self.is_stripped or text != body else "", text)))
 
 
 @dataclass
@@ -58,6 +91,8 @@ class Step:
     feed_lines: dict[str, list[int]] = field(default_factory=dict)
     #: Labelled data that explains a failure, such as the values of variables. It is as private as a body.
     details: list[tuple[str, str]] = field(default_factory=list)
+    #: Whether a write was sent and acknowledged, but is in none of the reader's replies.
+    lacks_sent_write: bool = False
 
     @property
     def has_failed(self) -> bool:

@@ -1,11 +1,13 @@
 """The lines of `swarmproof try`."""
 
-from collections.abc import Iterator
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import zip_longest
-from typing import Final
+from typing import Any, Final
 
-from swarmproof.records.examples.exchange import page_text
-from swarmproof.records.examples.steps import Request, Step
+from swarmproof.records.examples.steps import DENIED, HTML_MARK, Request, Step
+from swarmproof.records.plain_text import printable
 
 _NAME_WIDTH: Final = 20
 _REQUEST_WIDTH: Final = 28
@@ -13,37 +15,54 @@ _LABEL_WIDTH: Final = 6
 #: The length of a body without -v.
 _BRIEF_CHARS: Final = 400
 _BRIEF_UNREAD_CHARS: Final = 100
+_OUTLINE_DEPTH: Final = 5
+#: HTTP defines these statuses by headers: Authorization, Allow, Accept, If-Match, Content-Type and Retry-After.
+_ABOUT_HEADERS: Final = (*DENIED, "405", "406", "412", "415", "428", "429")
 
 
-def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True) -> list[str]:
+def step_lines(
+    step: Step, *, is_verbose: bool = False, has_bodies: bool = True, earlier: Sequence[Step] = ()
+) -> list[str]:
+    """`earlier` has the failed steps that were shown. Their failures are not explained again."""
+    earlier = () if is_verbose else earlier
     lines = [] if step.owner else list(step.notes)
     explained, problems = list(step.problems), list(step.problems)
-    has_failed_request = any(request.exchange.error for request in step.requests)
+    shown = {_failure(request) for other in earlier for request in other.requests}
     requests = step.requests if step.owner or step.has_failed or is_verbose else []
     for request, following in zip_longest(requests, requests[1:]):
-        is_last = following is None
-        if is_last and step.omitted_requests:
+        if following is None and step.omitted_requests:
             lines.append(f"... {step.omitted_requests} more requests")
-        # An exception or a reader's wrong result usually follows from the latest reply.
-        is_suspect = bool(request.exchange.error or (is_last and step.problems and not has_failed_request))
+        error, status = request.exchange.error, request.exchange.status
+        is_suspect = _is_suspect(request, step)
         lines.append(_request_line(request, has_place=is_suspect or is_verbose))
-        may_be_reply = request.is_push and following is not None and following.exchange.error
+        if error and _failure(request) in shown and not is_verbose:
+            lines[-1] = f"{lines[-1].rstrip()}   as above"
+            explained.append(error)
+            continue
+        shown.add(_failure(request))
+        precedes_failure = following and following.exchange.error and not following.pushes
+        is_new_push = request.is_push and precedes_failure and following and _failure(following) not in shown
         if not request.was_sent:
             lines.append("not sent")
-        elif has_bodies and (is_suspect or may_be_reply or is_verbose):
+        elif has_bodies and (is_suspect or is_new_push or is_verbose):
             lines += _bodies(request, is_verbose=is_verbose)
-        error, status = request.exchange.error, request.exchange.status
         has_status = status >= "400" if request.is_http else bool(status and request.exchange.reply)
+        needs_host = is_suspect and request.is_http and status == "404"
         if error and (problem := next((text for text in problems if text.startswith(error)), None)):
             lines += _labelled("error", problem)
             problems.remove(problem)
-        elif error and not (has_status or any(text.startswith(error) for text in explained)):
+        elif error and not (has_status or request.is_consequence or any(text.startswith(error) for text in explained)):
             lines += _labelled("error", error if is_verbose else _brief(error))
-            if not (status or request.exchange.reply):
-                lines += _labelled("host", step.host)
+            lines += _why_unanswered(request)
+            needs_host = not (status or request.exchange.reply)
             explained.append(error)
+        if needs_host:
+            lines += [line for line in _labelled("host", request.origin or step.host) if line not in lines]
+    tracebacks = {text for other in earlier for text in other.problems if "\n" in text}
     for problem in problems:
-        lines += _labelled("error", problem)
+        lines += _labelled("error", f"{problem.splitlines()[0]} (as above)" if problem in tracebacks else problem)
+    if problems and tracebacks.issuperset(problems):
+        step = replace(step, details=[])
     if step.has_failed or step.user_number > 1:
         lines += _circumstances(step, is_verbose=is_verbose, has_bodies=has_bodies)
     lines += step.notes if step.owner else ()
@@ -52,6 +71,34 @@ def step_lines(step: Step, *, is_verbose: bool = False, has_bodies: bool = True)
     if len(name) >= _NAME_WIDTH:
         lines.insert(0, "")
     return [f"{'' if number else name:<{_NAME_WIDTH}} {line}".rstrip() for number, line in enumerate(lines)]
+
+
+def _failure(request: Request) -> tuple[object, ...]:
+    exchange = request.exchange
+    return request.origin, request.sent, request.got, exchange.error, *map(tuple, exchange.request_headers)
+
+
+def _is_suspect(request: Request, step: Step) -> bool:
+    """Return whether its bodies may explain why the step failed."""
+    if request.exchange.error or not step.problems:
+        return bool(request.exchange.error)
+    if request.is_evidence or (not step.owner and request.exchange.status in DENIED):
+        return True
+    is_denied = any(other.exchange.status in DENIED for other in step.requests)
+    if request.is_login and (is_denied or request.exchange.status >= "400"):
+        return True
+    # An exception or a reader's wrong result usually follows from the latest reply.
+    return request is step.requests[-1] and not any(
+        other.exchange.error or other.is_evidence for other in step.requests
+    )
+
+
+def _why_unanswered(request: Request) -> Iterator[str]:
+    if request.lacks_tls:
+        yield "the server did not answer in TLS; check the host's scheme and port"
+    if count := request.push_count:
+        messages = f"{count} message{'s' * (count > 1)}"
+        yield f"{messages} came while it waited; {request.reply_matcher} accepted none as a reply"
 
 
 def _circumstances(step: Step, *, is_verbose: bool, has_bodies: bool) -> Iterator[str]:
@@ -74,21 +121,54 @@ def _bodies(request: Request, *, is_verbose: bool) -> Iterator[str]:
     exchange = request.exchange
     status_line = f"{exchange.status} {exchange.reason_phrase}" if exchange.reason_phrase else ""
     # Without a body, only the status line and the headers can show why a request was refused.
-    shows_head = is_verbose or (request.is_http and exchange.error and exchange.status and not exchange.reply)
-    for label, first_line, headers, body in (
-        ("sent", "", exchange.request_headers, exchange.request_body),
-        ("got", status_line, exchange.reply_headers, exchange.reply),
-    ):
-        head = [first_line, *(f"{name}: {value}" for name, value in headers)] if shows_head else []
-        parts = (body.partition("\n")[0], body.partition("\n\n")[2]) if request.is_handshake else (body,)
-        shown = body if is_verbose else _brief(" ".join(map(page_text, parts)))
-        yield from _labelled(label, "\n".join(filter(None, [*head, shown])))
+    has_failed = request.is_http and exchange.status and (exchange.error or exchange.status >= "400")
+    shows_head = is_verbose or (has_failed and (not exchange.reply or exchange.status in _ABOUT_HEADERS))
+    if is_verbose:
+        body, reply = exchange.request_body, f"{HTML_MARK} {exchange.reply}" if request.is_stripped else exchange.reply
+    else:
+        body = exchange.request_body.partition("\n")[0] if request.is_handshake else exchange.request_body
+        body, reply = _cut(body.replace("\n", " "), _BRIEF_CHARS), _brief(request.plain_reply)
+    sent_head = [f"{name}: {value}" for name, value in exchange.request_headers]
+    reply_head = [status_line, *(f"{name}: {value}" for name, value in exchange.reply_headers)]
+    yield from _labelled("sent", "\n".join(filter(None, [*(sent_head if shows_head else ()), body])))
+    if has_failed and body and sent_head and not shows_head:
+        types = (value for name, value in exchange.request_headers if name.lower() == "content-type")
+        yield from _labelled("type", next(types, "no Content-Type header"))
+    yield from _labelled("wrote", request.encoded if is_verbose else _both_ends(request.encoded, _BRIEF_CHARS))
+    label = "push" if request.is_push else "got"
+    yield from _labelled(label, "\n".join(filter(None, [*(reply_head if shows_head else ()), reply])))
+    if not is_verbose and len(reply) > _BRIEF_CHARS:
+        yield from _labelled("shape", _cut(_shape(exchange.reply), _BRIEF_CHARS))
     if exchange.status == "401" and exchange.request_headers:
         sent = {name.lower() for name, _ in exchange.request_headers}
         if sent.isdisjoint(("authorization", "cookie")):
             yield "the request had no Authorization or Cookie header"
+    for text in request.pushes:
+        yield from _labelled("push", text if is_verbose else _brief(text))
     for text in request.unread:
-        yield from _labelled("got", text if is_verbose else _brief(text, _BRIEF_UNREAD_CHARS))
+        yield from _labelled("read", text if is_verbose else _both_ends(text, _BRIEF_UNREAD_CHARS))
+
+
+def _shape(reply: str) -> str:
+    """Return the names and list lengths of a JSON reply, or "" for any other."""
+    try:
+        return printable(_outline(json.loads(reply), _OUTLINE_DEPTH))
+    except (ValueError, RecursionError):
+        return ""
+
+
+def _outline(value: Any, depth: int) -> str:
+    if isinstance(value, dict) and depth:
+        members = (f"{name}: {_outline(item, depth - 1)}".removesuffix(": ") for name, item in value.items())
+        return f"{{{', '.join(members)}}}"
+    if isinstance(value, list) and depth:
+        return f"[{len(value)} × {_outline(value[0], depth - 1) or '…'}]" if value else "[]"
+    return ""
+
+
+def _both_ends(text: str, chars: int) -> str:
+    """A message's length is at its start, and its terminator at its end."""
+    return text if len(text) <= chars else f"{text[: chars - chars // 4]}…{text[-(chars // 4) :]}"
 
 
 def _brief(text: str, chars: int = _BRIEF_CHARS) -> str:

@@ -74,7 +74,7 @@ class StepOutput(ScriptOutput):
         if not (self.tally.add(step) or self._is_verbose):
             return
         step = self.tally.with_comparison(step)
-        lines = step_lines(step, is_verbose=self._is_verbose, has_bodies=not are_logs_private())
+        lines = step_lines(step, is_verbose=self._is_verbose, has_bodies=not are_logs_private(), earlier=self.failed)
         heading = step.owner if step.user_number == 1 else f"{step.owner}, user {step.user_number}"
         self._printer.evidence("\n".join(lines if heading in ("", self._heading) else [heading, *lines]))
         self._heading = heading

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.redaction.logs import are_logs_private, quote_output
 from swarmproof.load.fleet.startup.jobs import TryJob
-from swarmproof.records.examples.steps import Began, Step
+from swarmproof.records.examples.steps import Began, Request, Step
 from swarmproof.records.run.run_info import FinalRead, RunInfo, write_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
@@ -26,6 +26,7 @@ from swarmproof.running.session import FIRST_PROGRESS_WITHIN_S
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.targets.runtime.ending import undisturbed
 from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.process import STAY_IN_FOREGROUND
 
 #: Beyond a step's time limit. Locust cannot stop a step that blocks in native code.
 _STOP_WITHIN_S: Final = 10.0
@@ -67,8 +68,9 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
         supervisor.guard.protect(folder)
         start_targets(request, supervisor)
         output = _run_locust(request, options, supervisor, printer)
-        for node, sentence in supervisor.deaths:
-            output.show(Step("", node.name, problems=[sentence.partition(";")[0]]))
+        for node, _ in supervisor.deaths:
+            advice = f"; {STAY_IN_FOREGROUND}" if getattr(node, "went_to_background", False) else ""
+            output.show(Step("", node.name, problems=[f"it died (see above){advice}"]))
         _print_logs(supervisor, output.failed, printer)
     except TargetError as error:
         printer.error(printer.without_paths(str(error)))
@@ -142,12 +144,18 @@ def _follow(fleet: LocustFleet, reads: ReadPhase, output: StepOutput, task_timeo
 
 
 def _print_logs(supervisor: Supervisor, failed: list[Step], printer: Printer) -> None:
-    """Print the end of the targets' logs, if a request failed without the server blaming the client."""
-    requests = [request for step in failed for request in step.requests if request.exchange.error]
+    """Print the end of the targets' logs, unless the replies explain all failures."""
     if are_logs_private():
         if failed:
             printer.say("the plan has private_logs, so bodies and logs are shown only with -v")
-    elif any(not each.exchange.status or (each.is_http and each.exchange.status >= "500") for each in requests):
+    elif any(step.lacks_sent_write or any(map(_is_unexplained, step.requests)) for step in failed):
         for member in (member for target in supervisor.targets for member in target.members):
             if text := quote_output("\n".join(member.process.last_lines(_LOG_LINES))).strip():
                 printer.result("\n    ".join([f"the log of {member.name} ends with:", *text.split("\n")]))
+
+
+def _is_unexplained(request: Request) -> bool:
+    exchange = request.exchange
+    if request.is_http and exchange.status:
+        return exchange.status >= ("500" if exchange.reply else "400")
+    return bool(exchange.error) and not exchange.status

@@ -22,7 +22,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.records.tracking.call_outcomes import READING, http_writes
-from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response
+from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
 
 _DENIED: Final = (401, 403)
 _ABSENT: Final = (404, 410)
@@ -149,7 +149,7 @@ class InvariantClient(ReadClient):
         if self.has_begun:
             if not options.get("stream"):
                 self._keep(response)
-            use = _use_of(response, self._redirects)
+            use = _use_of(response, self._redirects, has_login=self.has_login)
         elif _writes((response.history or [response])[0].request):
             self._uses.clear()  # a login may first try to register, so its last write decides
             use = _refused_login(response)
@@ -194,13 +194,13 @@ def _writes(request: requests.PreparedRequest) -> bool:
     return not isinstance(body, bytes) or http_writes(request.method or "", body)
 
 
-def _use_of(response: requests.Response, redirects: Sequence[str]) -> _Use | None:
+def _use_of(response: requests.Response, redirects: Sequence[str], *, has_login: bool) -> _Use | None:
     """Return None for the page that was asked for."""
     sent, status = (response.history or [response])[0].request, response.status_code
     asked = sent.url or ""
     label = redact(f"{sent.method} {urlsplit(asked).path}")
     if status >= 400 or response.is_redirect:
-        remedy = "log in with login=, or " if status in _DENIED else ""
+        remedy = f"{login_advice(has_login=has_login)}, or " if status in _DENIED else ""
         text = Message(f"{label} returned {status}", f"{remedy}assert status_code == {status} if that is expected")
         if response.is_redirect:
             return _Use(text, status, _STATUS | _ROUTE | {"headers"}, is_barrier=False)

@@ -33,6 +33,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
     ReadError,
     check_user_class,
     problem_of,
+    run_login,
     time_limit,
 )
 from swarmproof.workloads.ledger.readers.reading import DRAIN_S, LedgerFinalReader
@@ -261,7 +262,7 @@ class _Evaluation:
         with self._time_limit():
             if declared.takes_client:
                 if login := declared.login or next(logins, None):
-                    login(client)
+                    run_login(login, client)
                 self._fingerprints = self._fingerprints or ScriptState(declared.function).fingerprints
             client.has_begun, client.error = True, None
             since_s = time.monotonic()
@@ -313,6 +314,7 @@ class InvariantFinalReader(FinalReader):
                     outcome, message = _Evaluation(declared, self.phase.environment).run_once()
                     if outcome != HELD:
                         step.fail(message.text)
+                        step.mark_evidence()  # it may have compared several replies
             return
         if not LedgerFinalReader.ledgers:
             gevent.sleep(DRAIN_S)  # the application may still be serving the last requests

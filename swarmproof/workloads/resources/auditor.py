@@ -17,11 +17,20 @@ from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.load.rehearsal.hooks import Rehearsal, note_response
+from swarmproof.records.histories import ledgers
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK
-from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, problem_of
+from swarmproof.workloads.ledger.readers.read_client import (
+    BrokenReader,
+    ReadClient,
+    ReadError,
+    login_advice,
+    problem_of,
+    run_login,
+)
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader
 from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
@@ -76,6 +85,8 @@ class Auditor:
         self._unlisted: list[tuple[str, dict[str, Any], Any]] = []
         self._given_scope: dict[str, Any] | None = None
         self._given_login: Login | None = None
+        #: The last response to `login=`, which `swarmproof try` shows if the resource cannot be read.
+        self.login_response: requests.Response | None = None
         self._renews_all = False
         self._proofs, self._lock, self._proving = 0, RLock(), proving
         self._attempt: gevent.Greenlet | None = None
@@ -123,7 +134,7 @@ class Auditor:
 
     def _log_in(self, function: Callable[[Any], Any], learned: Login) -> Login:
         with covered(), self.client(learned._replace(headers=(), query=())) as client:
-            function(client)
+            self.login_response = run_login(function, client)
             sent = client.prepare_request(requests.Request("GET", client.base_url + self.declared.routes.create.path))
         headers = tuple((name.lower(), str(value)) for name, value in sent.headers.items())
         query = tuple(dict(client.params).items())
@@ -132,6 +143,7 @@ class Auditor:
     def client(self, login: Login) -> ReadClient:
         """Return a session for the script's functions."""
         client = _Client(self.phase.environment, self.declared.ledger.host or login.base_url)
+        client.has_login = self.declared.login is not None
         login.apply(client)
         return client
 
@@ -191,6 +203,13 @@ class Auditor:
 
     def note(self, note: str, **values: Any) -> None:
         notes.add_note(self.log, self.name, note, **values)
+
+    @property
+    def declared_edits(self) -> dict[str, str]:
+        """By the kind of a ledger's step, the request that the resource declares for it."""
+        routes = self.declared.routes
+        edits = {ledgers.CHANGE: routes.update, ledgers.DELETE: routes.delete if routes.can_delete else None}
+        return {kind: f"{edit.method} {edit.path}" for kind, edit in edits.items() if edit}
 
     @property
     def is_creating(self) -> bool:
@@ -322,6 +341,7 @@ class Auditor:
         creator, errors, is_absent = next(iter(logins), None), [], False
         # A user whose creates all failed has no known login, and none of its objects is required.
         given = [self.own_login()] if self.declared.login is not None or not logins else []
+        advice = login_advice(has_login=self.declared.login is not None)
         for login in dict.fromkeys([*given, *logins]):
             read = self._get(login, key)
             if self.proof.shows_object(read):
@@ -331,9 +351,9 @@ class Auditor:
                 return {field.name: self.proof.value(read, field.name) for field in self.declared.fields}
             login.hide_secrets()
             if not self.proof.shows_absence(read):
-                errors.append(Message(str(read), "log in with login=" if read.status in (401, 403) else ""))
+                errors.append(Message(str(read), advice if read.status in (401, 403) else ""))
             elif creator and (why := self._why_blind(login, creator, key)):
-                errors.append(Message(f"{read}, but the login may have ended, because {why}", "log in with login="))
+                errors.append(Message(f"{read}, but the login may have ended, because {why}", advice))
             elif login == creator:
                 return None
             else:
@@ -353,6 +373,8 @@ class Auditor:
 
     def _get(self, login: Login, key: str) -> Exchange:
         api = self._apis.pop(login) if login in self._apis else login.api()
+        if Rehearsal.journal:
+            api.session.hooks["response"] = [note_response]
         self._apis[login] = api  # the latest comes last
         if len(self._apis) > _MAX_SESSIONS:
             self._apis.pop(next(iter(self._apis))).session.close()

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 SHOP = """
-import json, sys, threading
+import contextlib, json, sys, threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 orders, mails, notes = [{"id": 1, "ref": "old"}], [], {}
@@ -13,6 +13,10 @@ class Shop(BaseHTTPRequestHandler):
     def answer(self, body):
         if self.path == "/later":
             return 202, {}
+        if self.path == "/session":
+            return 200, {"unused": "hunter2Zq81LmPd7"}
+        if self.path == "/admin":
+            return 403, {"detail": "staff only"}
         if self.path == "/login":
             print("welcome", body["password"], flush=True)
             return 200, {"t": "k8Zq3vXw71LmPd92"}
@@ -35,6 +39,14 @@ class Shop(BaseHTTPRequestHandler):
             print("pool exhausted", flush=True)
             return 500, "oops"
         return (200, mails) if self.path.startswith(("/ok/", "/mails")) else (404, {"detail": "no such path"})
+
+    def handle(self):
+        if self.rfile.peek(1).startswith(bytes([22])):  # a TLS handshake need not contain a line ending
+            self.wfile.write(b"HTTP/1.0 400 Bad Request")
+            with contextlib.suppress(OSError):
+                self.rfile.read()
+        else:
+            super().handle()
 
     def do_GET(self):
         with open("served", "a") as log:
@@ -155,6 +167,9 @@ MISTAKES = """
 orders = Ledger("orders", read=column("id"), login=log_in)
 Ledger("anonymous", read=column("ref"), follows=orders)
 Ledger("misspelt", read=column("reference"), login=log_in, follows=orders)
+Ledger("tokenless", read=column("ref"), login=lambda client: client.post("/session"), follows=orders)
+astray = Ledger("astray", lookup=lambda client, key: client.get(f"/order/{key}").ok)
+unsent = Ledger("unsent", read=column("ref"), login=log_in)
 
 def hears(client):
     yield {}["topic"]
@@ -178,6 +193,18 @@ class Customer(HttpUser):
     def buy(self):
         with orders.write() as ref:
             self.client.post("/checkout", json={"ref": ref, "quantity": 1})
+        with astray.write() as ref:
+            self.client.post("/checkout", json={"ref": ref, "quantity": 3})
+        with unsent.write():
+            self.client.post("/checkout", json={"ref": "literal", "quantity": 2})
+
+    @task
+    def denied(self):
+        self.client.get("/admin")
+
+    @task
+    def secure(self):
+        self.client.get(self.host.replace("http:", "https:"))
 
     @task
     def forget(self):
@@ -237,6 +264,20 @@ class Framed(swarmproof.FramedUser):
     @task
     def decode(self):
         self.client.request(b"GET /ok/raw HTTP/1.0\\r\\n\\r\\n")
+
+class Pushes(Codec):
+    def receive_data(self, data):
+        return [swarmproof.Push("line", data)]
+
+class Unmatched(swarmproof.FramedUser):
+    codec = Pushes
+
+    @task
+    def unmatched(self):
+        self.client.request(b"GET /ok/raw?password=hunter2raw HTTP/1.0\\n\\n")
+
+class Undecorated(HttpUser):
+    pass
 
 class Socket(swarmproof.SocketIOUser):
     @task

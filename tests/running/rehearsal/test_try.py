@@ -46,7 +46,7 @@ def test_each_task_runs_once_in_order(tmp_path):
         "init test_start /login leave enter first second third exit hub left hub right think /checkout /blue bye "
         "test_stop /login /orders /mails"
     )
-    assert "Authorization: ***" in output
+    assert "Authorization: Bearer ***" in output
 
 
 @pytest.mark.further
@@ -59,14 +59,21 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
         "reject": ("not what I wanted",),
         "blank": ("/ok/y",),
         "insist": ("404", "no such path", "assert reply.ok"),
-        "deaf": ("KeyError: 'topic'", "script.py:"),
+        "deaf": ("KeyError: 'topic'", 'yield {}["topic"]'),
         "other": ("SELECT", "no table"),
         "crash": ("500", '{"a": 1}', "oops"),
-        "decode": (b"HTTP/1.0".hex(" "), "bad magic"),
+        "decode": (b"HTTP/1.0".hex(" "), "bad magic", r"HTTP/1.0\r\n\r\n'"),
+        "unmatched": (r"HTTP/1.0\n\n'", "push  HTTP/1.0 200", "accepted none"),
+        "denied": ("Authorization: Bearer ***", "POST /login"),
+        "secure": ("in TLS", "https://"),
+        "tasks": ("No tasks",),
+        "tokenless": ('{"unused": "***"}', "who are you?", "login= function"),
+        "astray": ("404", "no such path", "POST /checkout"),
+        "unsent": ('"quantity": 2', "lack the text"),
         "shake": ("GET /socket.io/", "404", "not sent"),
-        "orders": ("'1'", '"ref": "old"'),
+        "orders": ("'1'", "has the ref", '"ref": "old"'),
         "anonymous": ("401", "who are you?"),
-        "misspelt": ("KeyError: 'reference'", "['id', 'ref']", '"ref": "old"'),
+        "misspelt": ("KeyError: 'reference'", "row[name] for row", "['id', 'ref']", '"ref": "old"'),
         "is_empty": ("assert not", "rows = [{'id': 1, 'ref': 'old'}"),
         "unreported": ("/ok/z", "catch_response"),
         "uncounted": ("/ok/w", "catch_response"),
@@ -92,6 +99,7 @@ def test_repeated_users_show_bad_rows_and_missed_writes(tmp_path):
 def test_edits_that_a_run_could_not_check_fail(tmp_path):
     code, output = try_script(tmp_path, scripts.OPEN_EDITS)
     assert (code, failed(output)) == (1, {"orders", "notes"}), output
+    assert "not tried: DELETE /notes/{id}" in output
 
 
 @pytest.mark.extended
@@ -122,9 +130,9 @@ def test_what_runs(tmp_path, script, arguments, code, paths):
 @pytest.mark.extended
 def test_a_target_that_does_not_start_shows_its_log(tmp_path):
     scripts.write_project(tmp_path, scripts.HEALTHY)
-    (tmp_path / "server.py").write_text("raise SystemExit('no database')")
+    (tmp_path / "server.py").write_text("raise SystemExit('no database' + '\\nusage' * 50)")
     done = swarmproof("try", "plan.toml", directory=tmp_path)
-    assert (done.returncode, "no database" in done.stderr) == (1, True)
+    assert (done.returncode, "no database" in done.stderr, "usage" in done.stdout) == (1, True, False)
 
 
 @pytest.mark.extended

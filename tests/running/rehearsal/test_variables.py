@@ -23,6 +23,8 @@ loop.append(loop)
         ("assert (shown['a']\n == count)", {"shown['a'] = '10'", "shown = {'a': '10'}", "count = 10"}),
         ("if shown['b']:\n count", {"shown has the keys ['a']", "shown = {'a': '10'}"}),
         ("assert not thing.name and thing.size", {"thing.name = 'x'"}),
+        ("thing.name = shown['c'] = {}[count]", {"count = 10", "shown = {'a': '10'}"}),
+        ("count += {}[0]", {"count = 10"}),
         ("things = [thing]\nassert not things", {"things = [<Thing>]"}),
         ("assert not login['password']", {"login['password'] = ***", "login = {'password': ***}"}),
         ("assert all(not count for count in loop)", {"loop = [[[[<list>]]]]"}),

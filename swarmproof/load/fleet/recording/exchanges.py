@@ -41,6 +41,14 @@ _PAGE_CHARS: Final = 64 * 1024
 _ID_HEADER: Final = re.compile(r"traceparent|.*(?:request|trace|correlation)-?id", re.IGNORECASE)
 _CHARSET: Final = re.compile(r"""charset=["']?([\w-]+)""", re.IGNORECASE)
 _ORIGIN: Final = re.compile(r"^\w+://[^/?#]*")
+#: IANA's HTTP authentication schemes, and the customary Token. Any other first word may be a part of the credential.
+_SCHEMES: Final = re.compile(
+    r"(?:(?:Basic|Bearer|Concealed|Digest|DPoP|GNAP|HOBA|Mutual|Negotiate|OAuth|PrivateToken|SCRAM-SHA-1|SCRAM-SHA-256"
+    r"|vapid|Token):?(?: +|$)){1,2}",
+    re.IGNORECASE | re.ASCII,
+)
+#: What Python's formatting leaves around bytes, a dict, or a field of a string without its `f`.
+_ENCLOSED: Final = re.compile(r"""(b?["']|\{).*(["'}])""")
 
 HEX_DIGITS: Final = b"0123456789abcdefABCDEF"
 #: A shorter word would occur in a request by chance.
@@ -103,6 +111,21 @@ class RawExchange:
         responses = [*(getattr(self._response, "history", None) or ()), self._response] if self._is_http else []
         return [response for response in responses if getattr(response, "request", None) is not None]
 
+    @property
+    def origin(self) -> str:
+        """The scheme and host of the last HTTP request, or ""."""
+        found = _ORIGIN.match(str(hops[-1].request.url)) if (hops := self._hops()) else None
+        return found[0] if found else ""
+
+    @property
+    def body(self) -> Any:
+        return hops[0].request.body if (hops := self._hops()) else self._sent
+
+    @property
+    def is_stripped(self) -> bool:
+        """Whether even a detailed exchange has only the text of its HTML page."""
+        return self._is_http and self.reply(DETAILED_CHARS) != self.reply(_PAGE_CHARS)
+
     def _metadata(self) -> list[tuple[str, str]]:
         failure = self._failure
         return failure.sent_headers or _fields(failure.sent_head) if isinstance(failure, DescribedFailure) else []
@@ -144,10 +167,10 @@ class RawExchange:
             return safe_line(text, chars if is_detailed else LINE_CHARS, credentials)
 
         def headers(pairs: list[tuple[str, str]]) -> Pairs:
-            return tuple((line(name), HIDDEN if is_secret(name, value) else line(value)) for name, value in pairs)
+            return tuple((line(name), _hidden(name, value) or line(value)) for name, value in pairs)
 
         lines = dict.fromkeys(_request_line(hop.request, credentials) for hop in (*hops[:1], *hops[-1:]))
-        body = (hops[0].request.body if hops else self._sent) if is_detailed else None
+        body = self.body if is_detailed else None
         return Exchange(
             request=line(" -> ".join(lines) or f"{self._method} {self._name}"),
             status=line(self.status),
@@ -199,6 +222,18 @@ class QuotedCredentials:
             found = list({text[start:end] for start, end in spans if start < end})
             self._results[by_words if found else by_labels] = found
         return found
+
+
+def _hidden(name: str, value: str) -> str:
+    """Return what may be shown of a secret header, or "" for any other. Of an authorization, that is its form."""
+    if not (name.lower().endswith("authorization") and value):
+        return HIDDEN if is_secret(name, value) else ""
+    if not (scheme := _SCHEMES.match(value)):
+        return f"{HIDDEN} ({'an unregistered' if ' ' in value else 'no'} scheme)"
+    credential = value[scheme.end() :]
+    if credential in ("", "None"):
+        return value
+    return scheme[0] + (HIDDEN.join(marks.groups()) if (marks := _ENCLOSED.fullmatch(credential)) else HIDDEN)
 
 
 def _request_line(request: Any, credentials: Credentials) -> str:

@@ -13,8 +13,16 @@ import requests
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.recording.observers import is_spared, observing
 from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
 from swarmproof.records.run.faults import NETWORK_KINDS, FaultRecord
-from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, BrokenReader, ReadClient, ReadError, describe
+from swarmproof.workloads.ledger.readers.read_client import (
+    CONNECT_S,
+    BrokenReader,
+    ReadClient,
+    ReadError,
+    describe,
+    run_login,
+)
 from swarmproof.workloads.ledger.readers.read_writes import cooperatively
 
 _RECONNECT_S: Final = 0.05
@@ -81,6 +89,9 @@ class Listener:
         self.doubt = ""
         #: The latest exception of the function, other than a lost connection.
         self.mistake = ""
+        self._raised: Exception | None = None
+        self._login_response: requests.Response | None = None
+        self._refusal: requests.Response | None = None
         self._greenlet = gevent.spawn(self._run)
 
     def wait_until_connected(self) -> None:
@@ -111,6 +122,15 @@ class Listener:
             raise BrokenReader(self._broken)
         return self._received[:]
 
+    def note_mistake(self) -> None:
+        """Add the evidence for `mistake` to the current step of `swarmproof try`."""
+        if self._refusal is not None:
+            with noting_login():
+                note_response(self._login_response)
+            note_response(self._refusal)
+        if self._raised is not None:
+            note_exception(self._raised)
+
     def stop(self) -> None:
         self._greenlet.kill(timeout=1)
         self._client.close()
@@ -122,7 +142,7 @@ class Listener:
             try:
                 if self._login is not None:
                     self._is_logging_in = True
-                    self._login(self._client)
+                    self._login_response = run_login(self._login, self._client)
                     self._is_logging_in = False
                 for value in cooperatively(self._listen(self._client)):
                     if len(self._received) == _MAX_RECEIVED:
@@ -137,6 +157,7 @@ class Listener:
                 is_cut = isinstance(error, OSError | EOFError | ReadError) or "Closed" in type(error).__name__
                 if is_denied or not is_cut:
                     self.mistake = f"listen= raised {describe(error)}"
+                    self._raised, self._refusal = raised, self._client.last_response if is_denied else None
                 if is_denied or not is_cut or not self._started_ns:
                     self.doubt = self.doubt or f"listen= raised {describe(error)}"
                 if is_cut and not is_spared():

@@ -17,8 +17,8 @@ import requests
 
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.recording.observers import observing
-from swarmproof.load.rehearsal.hooks import Rehearsal, note_read
+from swarmproof.load.fleet.recording.observers import is_observing, observing
+from swarmproof.load.rehearsal.hooks import Rehearsal, note_read, noting_login
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 
 #: For one request, and for a reader that neither gets a response nor yields a value.
@@ -81,6 +81,19 @@ def check_user_class(user: object) -> None:
         raise TypeError("user= takes a TCP or WebSocket user class, such as a subclass of JsonRpcUser")
 
 
+def run_login(login: Callable[[Any], Any], client: "ReadClient") -> requests.Response | None:
+    """Call the script's `login=` function, and return its last HTTP response."""
+    client.has_login, client.last_response = True, None
+    with noting_login():
+        login(client)
+    return client.last_response
+
+
+def login_advice(*, has_login: bool) -> str:
+    """Return the next step after a request was denied."""
+    return "check what the login= function sends and sets on its client" if has_login else "log in with login="
+
+
 class ReadClient(requests.Session):
     """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence.
 
@@ -102,6 +115,7 @@ class ReadClient(requests.Session):
         #: The last error, even if the user's code caught it.
         self.error: ReadError | None = None
         self.last_response: requests.Response | None = None
+        self.has_login = False
         self.trace = Trace()
         self.active_at = time.monotonic()
         #: For lookups: 404 and 410 are the only error statuses that mean absence.
@@ -195,10 +209,13 @@ class ReadClient(requests.Session):
                 )
             url = f"{self.base_url}/{url.removeprefix('/')}"
         while True:
+            began_ns = time.monotonic_ns()
             try:
                 response = super().request(method, url, *arguments, **options)
             except requests.RequestException as cause:
                 error = ReadError(f"{label} failed: {type(cause).__name__}")
+                if is_observing():
+                    note_read(method, url, time.monotonic_ns() - began_ns, failure=cause)
             else:
                 response.__class__ = Response
                 self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
@@ -206,7 +223,7 @@ class ReadClient(requests.Session):
                 note_read(method, url, response.elapsed.total_seconds() * 1e9, response)
                 if not self._is_error(status):
                     return response
-                hint = "log in with login=" if status in _DENIED else ""
+                hint = login_advice(has_login=self.has_login) if status in _DENIED else ""
                 error = ReadError(f"{label} returned {status}", status, next_step=hint)
             if method not in ("GET", "HEAD") or error.status in _DENIED or time.monotonic() >= self.retry_until:
                 self.error = error

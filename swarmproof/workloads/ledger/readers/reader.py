@@ -27,6 +27,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
     ReadClient,
     ReadError,
     describe,
+    run_login,
     time_limit,
 )
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
@@ -203,7 +204,7 @@ class Reader:
         try:
             with WORKER_FILES.watching(self.ledger.read, self.ledger.lookup) as files, time_limit(why_overdue):
                 if is_new and self.ledger.login is not None and self.listener is None:
-                    self.ledger.login(client)
+                    run_login(self.ledger.login, client)
                 client.error = client.last_response = None
                 client.trace = self.trace = Trace()
                 is_list = self.ledger.read is not None and self.listener is None
