@@ -8,7 +8,7 @@ import pytest
 from swarmproof.judge import judge_file
 from swarmproof.report.outcome import export
 from tests.ground_truth import store
-from tests.ground_truth.cases import CASES, EXTERNAL, SAMPLE, STORE_USER, WITHOUT_PLAN, Case
+from tests.ground_truth.cases import CASES, EXTERNAL, MASTER, SAMPLE, STORE_USER, WITHOUT_PLAN, Case
 from tests.ground_truth.entries import COMMAND, NO_LOST_WRITES, WORKLOADS
 from tests.ground_truth.expected import (
     EXIT_CODES,
@@ -39,10 +39,10 @@ REQUIRES = {
 
 
 def marks_of(case: Case) -> list[pytest.MarkDecorator]:
-    """A plan's faults and deadlines follow the clock; the sample's other cases wait only for conditions."""
+    """A plan's faults and deadlines follow the clock; `clusters` has the real run with lost writes."""
     if case not in SAMPLE:
         return [pytest.mark.soak]
-    return [] if case.way in WITHOUT_PLAN else [pytest.mark.extended]
+    return [] if case.way == MASTER else [pytest.mark.extended]
 
 
 @pytest.mark.further

@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from swarmproof.judge import judge
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.targets.runtime.sockets.loopback import accepts
@@ -105,6 +106,14 @@ def list_files(run: Path) -> None:
     write_file_list(directory)
 
 
+def remove_lag(run: Path) -> None:
+    """Make the run that of a punctual generator."""
+    load = json.loads((run / "run.json").read_text())["load"]
+    RunDirectory(run).update_json("run.json", {"load": load | {"hub_lag_p99_s": 0.0}})
+    list_files(run)
+    judge(run)
+
+
 class Real(NamedTuple):
     """`way` is one of `cases.WAYS`. The worker of a master, with or without a plan, has a disk of its own."""
 
@@ -117,9 +126,10 @@ class Real(NamedTuple):
 
 
 #: These run in `.ci/run`.
-SAMPLE = [Real(LEDGER, cases.WORKERS), Real("keys", cases.MASTER)]
+SAMPLE = [Real(LEDGER, cases.WORKERS)]
 REAL = [
     *SAMPLE,
+    Real("keys", cases.MASTER),
     *(Real(LEDGER, way) for way in (cases.WEB, cases.REMOTE, cases.LOCUST)),
     Real(LEDGER, cases.RUN, 14),
     Real(VALUES, cases.WORKERS, 4),

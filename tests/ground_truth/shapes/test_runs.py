@@ -14,16 +14,18 @@ pytestmark = pytest.mark.slow
 
 CLIENTS = ("Requests", "Ours", "Fast")
 SAMPLE = [
-    Case(Shape.LENIENT, Pace.BUSY, Trouble.STAYS_DEAD, is_planned=False),
     Case(Shape.LENIENT, Pace.BUSY, Trouble.KILLED, is_planned=True),
+    Case(Shape.LOGIN, Pace.BUSY, Trouble.ENDPOINT_STAYS_BROKEN, is_planned=True),
+    Case(Shape.LENIENT, Pace.BUSY, Trouble.STAYS_DEAD, is_planned=False),
+    Case(Shape.RARE_TASKS, Pace.BUSY, Trouble.HEALTHY, is_planned=False),
+]
+AT_OTHER_PACES = [
     Case(Shape.SEQUENCE, Pace.RELAXED, Trouble.KILLED, is_planned=True),
     Case(Shape.WEIGHTS, Pace.FLAT_OUT, Trouble.PAUSED, is_planned=False),
-    Case(Shape.RARE_TASKS, Pace.BUSY, Trouble.HEALTHY, is_planned=False),
-    Case(Shape.LOGIN, Pace.BUSY, Trouble.ENDPOINT_STAYS_BROKEN, is_planned=True),
 ]
 
 
-def compare(cases: list[Case], folder: Path, first_client: int = 0) -> None:
+def compare(cases: list[Case], folder: Path, first_client: int) -> None:
     def mismatches(case: Case, client: str) -> list[str]:
         with LiveRun(case, client, folder / str(case)) as run:
             run.run()
@@ -36,7 +38,12 @@ def compare(cases: list[Case], folder: Path, first_client: int = 0) -> None:
 
 @pytest.mark.further
 def test_a_sample_agrees_with_the_servers_log(tmp_path: Path) -> None:
-    compare(SAMPLE, tmp_path)
+    compare(SAMPLE, tmp_path, CLIENTS.index("Ours"))
+
+
+@pytest.mark.extended
+def test_slower_and_faster_users_agree_with_the_servers_log(tmp_path: Path) -> None:
+    compare(AT_OTHER_PACES, tmp_path, CLIENTS.index("Fast"))
 
 
 @pytest.mark.extended
