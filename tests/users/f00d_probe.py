@@ -6,6 +6,7 @@ served there (`metrics at PORT` is the first line) until stdin ends.
 
 import json
 import sys
+import time
 from argparse import Namespace
 
 from gevent.fileobject import FileObject
@@ -32,6 +33,7 @@ if len(sys.argv) > 4:
     user.client = user._make_client(user.target(environment))
 if len(sys.argv) > 5:
     print("metrics at", MetricsServer(int(sys.argv[5])).port, flush=True)
+began_at = time.time()
 outcomes = [user.toggle() for _ in range(toggles)]
 user.client.close()
 values = {}
@@ -40,6 +42,7 @@ for metric in registry.collect():
         if not sample.name.endswith(("_created", "_bucket")):
             labels = [value for name, value in sorted(sample.labels.items()) if name != "device_id"]
             values["|".join([sample.name, *labels])] = sample.value
-print(json.dumps({"outcomes": outcomes, "samples": values, "happy_ms": samples.take().kept}), flush=True)
+result = {"outcomes": outcomes, "samples": values, "happy_ms": samples.take().kept, "began_at": began_at}
+print(json.dumps(result), flush=True)
 if len(sys.argv) > 5:
     FileObject(sys.stdin.fileno(), "rb").read()  # cooperative: the metrics are served meanwhile

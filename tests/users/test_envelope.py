@@ -1,5 +1,6 @@
 """What an envelope server may say besides an echo: busy, at capacity, an error; and the one-way log."""
 
+import math
 from pathlib import Path
 
 import pytest
@@ -16,9 +17,13 @@ ERROR = 2
 class BusyServer(EnvelopeServer):
     """Answers `busy` often times in a row with ERROR "server busy"."""
 
+    most_in_a_row = math.inf
+
     def on_data(self, peer: Peer) -> None:
         for message in take_messages(peer.received):
-            busy = self.misdeed() == BUSY
+            refusals = peer.state.get("refusals", 0)
+            busy = refusals < self.most_in_a_row and self.misdeed() == BUSY
+            peer.state["refusals"] = refusals + 1 if busy else 0
             self.send(peer, pack((1, ERROR, message[2], 0, b"server busy") if busy else message))
 
 
@@ -36,6 +41,7 @@ def run(server: EnvelopeServer, directory: Path, seconds: float = 3) -> LocustRu
 
 def test_a_busy_server_is_asked_again_and_that_is_no_failure(tmp_path: Path) -> None:
     with BusyServer((BUSY,), every=5, quota=200) as server:
+        server.most_in_a_row = 5  # all six attempts of one request could otherwise fall on fifth turns
         result = run_locust("envelope", tmp_path, "--host", f"tcp://127.0.0.1:{server.port}", requests=110)
     assert server.planted[BUSY] > 20
     assert result.errors == {}

@@ -145,7 +145,8 @@ def test_retry_intermittent_timeout(device: ServerProcess, unique_device_id: str
     packets = received(device, unique_device_id)
     assert [packet["mode"] for packet in packets] == ["TIMEOUT", "SUCCESS"]
     assert packets[0]["msg_id"] != packets[1]["msg_id"]  # a fresh id per attempt, as the original
-    assert packets[1]["received_at"] - packets[0]["received_at"] >= 1.5 + 0.25  # the I/O timeout and the delay
+    # The device may have read the first packet late, so the time counts from the client's call.
+    assert packets[1]["received_at"] - result["began_at"] >= 1.5 + 0.25  # the I/O timeout and the delay
     assert result["samples"]["tcp_comm_packet_retransmit_total|timeout"] == 1
     assert result["samples"]["tcp_comm_packet_recv_total|timeout"] == 1
     assert result["happy_ms"] == []

@@ -95,7 +95,9 @@ def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, s
         "stream": [times[-1] for times in sent],
     }
     for kind, values in truth.items():
-        assert found.limits[f"p50{{{kind} {NAME}}}"]["measured"] == pytest.approx(statistics.median(values), abs=0.08)
+        # A pause can delay exactly half of the streams, and the mean of the two middle values is then no stream's time.
+        measured = found.limits[f"p50{{{kind} {NAME}}}"]["measured"]
+        assert statistics.median_low(values) - 0.08 <= measured <= statistics.median_high(values) + 0.08, kind
 
 
 @pytest.mark.extended

@@ -5,7 +5,7 @@ import pytest
 from swarmproof import run_plan
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ROOT
-from tests.support.verdicts import code_without_lag
+from tests.support.verdicts import code_of_run, code_without_lag
 from tests.users.rpc.seats import GUESTS, TOKEN, Service
 
 USERS = 4
@@ -103,7 +103,7 @@ def assert_counts(result, service):
 def test_a_login_and_a_ledger_are_a_complete_test_under_a_kill(tmp_path):
     service = Service("rpc-websockets", tmp_path)
     result = run_with_kill(service, SHORTEST, rate=100)
-    assert result.ok, result.output
+    assert code_of_run(result.exit_code, result.directory) == 0, result.output
     assert_counts(result, service)
     assert service.calls()["login ok"] > result.requests["jsonrpc login"].count == 2 * USERS
 

@@ -7,14 +7,14 @@ import pytest
 from swarmproof import run_plan
 
 SERVER = """
-import json, re, sys
+import json, os, re, sys
 from websockets.sync.server import serve
 
 def refuse(ws):
     if not ws.subprotocol:
         ws.send('0{"sid":"s"}')
     quoted = re.findall(r"Canary\\w+", ws.recv() + str(ws.request.headers))
-    print("ERROR refused", *quoted, flush=True)
+    os.write(1, f"ERROR refused {' '.join(quoted)}\\n".encode())  # `print` could mix the lines of two threads
     if ws.subprotocol:
         ws.close(4403, f"graphql dislikes {' '.join(quoted)}"[:120])
     else:

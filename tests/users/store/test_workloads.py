@@ -8,6 +8,7 @@ from typing import Any
 
 import gevent
 import pytest
+from gevent.pool import Pool
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.models.answers import judged_apart
@@ -33,6 +34,8 @@ USERS = 4
 TASKS_EACH = {"set": 150, "counter": 100, "lock": 150, "queue": 100}
 # Whether users meet at a lock depends on timing, so its history grows until a planted bug has had an effect.
 MAX_LOCK_ROUNDS = 10
+# Its only stale read lacks the newest element, which is allowed while another user is still adding that.
+HIDDEN_BY_CONCURRENCY = "stale-members"
 
 
 class Structures(StructuresStore, StoreUser):
@@ -54,7 +57,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[RunDirector
 
 
 def loaded(run: RunDirectory, workload: str, *arguments: str) -> Check:
-    """What is said of a server that several users have loaded at once."""
+    """What is said of a server that several users have loaded."""
     random.seed(7)
     with ExitStack() as stack:
         server = stack.enter_context(ServerProcess("structures", *arguments, env={"SWARMPROOF_ZOO": "1"}))
@@ -62,8 +65,9 @@ def loaded(run: RunDirectory, workload: str, *arguments: str) -> Check:
         users = [stack.enter_context(in_process(Structures, host, keys=2))[0] for _ in range(USERS)]
         for user in users:
             user.workload = workloads.WORKLOADS[workload](user)
+        pool = Pool(1 if HIDDEN_BY_CONCURRENCY in arguments else USERS)
         for _ in range(MAX_LOCK_ROUNDS):
-            gevent.joinall([gevent.spawn(do_tasks, user, TASKS_EACH[workload]) for user in users], raise_error=True)
+            gevent.joinall([pool.spawn(do_tasks, user, TASKS_EACH[workload]) for user in users], raise_error=True)
             recorder.flush()
             if workload != "lock" or "--bug" not in arguments or judged(run, workload).verdict == INVALID:
                 break

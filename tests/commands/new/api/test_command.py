@@ -19,6 +19,10 @@ from swarmproof.commands.new.api.command import Options, write_api
 from swarmproof.commands.new.api.session import Login, OwnSession
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
+from swarmproof.records.histories.events import read_events
+from swarmproof.records.histories.ledgers import PROOF
+from swarmproof.records.histories.operations import OK
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.routes import Routes
 from tests.commands.new.api import application
@@ -364,10 +368,14 @@ def test_the_plan_is_valid_and_removes_only_its_own_objects(app, tmp_path, monke
 def test_an_application_that_ignores_deletions_later_is_invalid(app, tmp_path) -> None:
     app.description = description(FOLDERS)
     new_api(app, tmp_path)
-    app.requests.clear()
+
+    def is_proved():
+        """If the proof's own deletion were ignored, the run would rightly check no deletions."""
+        events = read_events(RunDirectory(tmp_path / "runs" / "latest"))
+        return any((event.what, event.status) == (PROOF, OK) for event in events)
 
     def ignore_deletions(method, *_):
-        if method != "DELETE" or len(app.requests) <= 200:
+        if method != "DELETE" or not ((tmp_path / "ignored").exists() or is_proved()):
             return None
         with (tmp_path / "ignored").open("a") as log:
             print(method, file=log)
