@@ -1,5 +1,6 @@
 """The order of event listeners, and the exceptions that they raise."""
 
+import functools
 import logging
 import traceback
 from collections.abc import Callable
@@ -33,7 +34,31 @@ def feeds_statistics(listener: Listener, runner: Any) -> bool:
     """Whether this is the `request` listener with which `runner` updates Locust's statistics."""
     if runner is None or getattr(listener, "__module__", "") != "locust.runners":
         return False
+    listener = getattr(listener, "replaces", listener)
     return runner in [cell.cell_contents for cell in getattr(listener, "__closure__", None) or ()]
+
+
+def log_successes_with(environment: Any, log_success: Listener) -> None:
+    """Have the runner pass successful `request` events to `log_success` instead of `stats.log_request`.
+
+    That holds while nobody replaces the method, as a plugin may.
+    """
+    listeners, log_request = listeners_of(environment.events.request), environment.stats.log_request
+
+    def replacing(original: Listener) -> Listener:
+        @functools.wraps(original)
+        def on_request(
+            request_type: Any, name: Any, response_time: Any, response_length: Any, exception: Any = None, **rest: Any
+        ) -> None:
+            if exception or environment.stats.log_request is not log_request:
+                original(request_type, name, response_time, response_length, exception, **rest)
+            else:
+                log_success(request_type, name, response_time, response_length)
+
+        vars(on_request)["replaces"] = original
+        return on_request
+
+    listeners[:] = [replacing(found) if feeds_statistics(found, environment.runner) else found for found in listeners]
 
 
 def after_listeners(hook: EventHook, listener: Listener) -> None:

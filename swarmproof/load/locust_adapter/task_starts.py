@@ -17,6 +17,8 @@ from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 from swarmproof.load.locust_adapter.patches import unwrap, wrap
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 
+#: An attribute that only the greenlets of scheduled tasks have. The requests of all others are never late.
+TASK_PART: Final = "task_part"
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
 _ROUNDING_NS: Final = 1_000_000
 
@@ -80,7 +82,7 @@ def schedule_tasks(enrol: Enrol | None) -> None:
     unwrap(TaskSet, "execute_next_task")
     unwrap(TaskSet, "wait")
     if enrol is not None:
-        inherit("task_part", lambda part: _Part(part.task, is_early=bool(part.lateness_ns(monotonic_ns()))))
+        inherit(TASK_PART, lambda part: _Part(part.task, is_early=bool(part.lateness_ns(monotonic_ns()))))
         wrap(TaskSet, "execute_next_task", lambda execute: _on_schedule(execute, enrol))
         wrap(TaskSet, "wait", _unless_between)
 
@@ -97,13 +99,13 @@ def _on_schedule(execute: Callable[[Any], None], enrol: Enrol) -> Callable[[Any]
         try:
             if not user.holds_start:
                 user.wait_for_start()
-                state["task_part"] = _Part(_Task(user, user.lateness_ns))
+                state[TASK_PART] = _Part(_Task(user, user.lateness_ns))
             # A task set waits too: its `on_start` may send requests, and leave it before any task.
             user.holds_start = isinstance(task, type) and issubclass(task, TaskSet)
             user.is_between_tasks = False
             execute(self)
         except (GreenletExit, StopUser, StopTest):
-            state["scheduled_user"] = state["task_part"] = None  # the requests of `on_stop` belong to no task
+            state["scheduled_user"] = state[TASK_PART] = None  # the requests of `on_stop` belong to no task
             raise
         finally:
             user.holds_start, user.is_between_tasks = False, True
@@ -129,13 +131,13 @@ def _unless_between(think: Callable[[Any], None]) -> Callable[[Any], None]:
 
 def lateness_ns(began_ns: int = 0) -> int:
     """Return how late a request of the current greenlet is that began at this time, by default now."""
-    part: _Part | None = getattr(getcurrent(), "task_part", None)
+    part: _Part | None = getattr(getcurrent(), TASK_PART, None)
     return 0 if part is None else part.lateness_ns(began_ns or monotonic_ns())
 
 
 def note_request(greenlet: Any, began_ns: int | None) -> int:
     """Note a request of this greenlet, and return how late it is. `began_ns` is None if it has no response time."""
-    part: _Part | None = getattr(greenlet, "task_part", None)
+    part: _Part | None = getattr(greenlet, TASK_PART, None)
     if part is None:
         return 0
     if not part.task.has_request:
@@ -149,7 +151,7 @@ def note_request(greenlet: Any, began_ns: int | None) -> int:
 
 def note_request_end(greenlet: Any, ended_ns: int) -> None:
     """A timed request of this greenlet has ended, so those that its task begins afterwards are not late."""
-    part: _Part | None = getattr(greenlet, "task_part", None)
+    part: _Part | None = getattr(greenlet, TASK_PART, None)
     if part is not None and part.task.has_request:
         part.has_ended_request = True
         part.task.first_end_ns = min(ended_ns, part.task.first_end_ns or ended_ns)

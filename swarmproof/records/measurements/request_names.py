@@ -60,7 +60,9 @@ class RequestNames:
 
     def operation(self, request_type: Any, name: Any, others: str = OTHER_NAMES) -> str:
         """The same as one text: "GET /cart"."""
-        request_type, name = self.row(request_type, name, others)
+        if (operation := f"{request_type} {name}") in self._kept:
+            return operation
+        request_type, name = self._register(request_type, name, others)
         return f"{request_type} {name}"
 
     def _register(self, request_type: Any, name: Any, others: str) -> tuple[Any, Any]:

@@ -38,7 +38,8 @@ _SYNCHRONIZATION: Final = frozenset({"queue", "threading", "gevent.thread", "gev
 
 def note_activity(now_ns: int) -> None:
     """Note that the current greenlet has reported a request, so that its user does not count as blocked."""
-    for greenlet in lineage(gevent.getcurrent()):
+    current = gevent.getcurrent()
+    for greenlet in (current,) if hasattr(current, "is_counted") else lineage(current):  # only users are counted
         greenlet.reported_ns = now_ns
 
 

@@ -27,8 +27,9 @@ from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
+from swarmproof.load.locust_adapter.listeners import log_successes_with
 from swarmproof.load.locust_adapter.statistics import intercept_logging
-from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -85,15 +86,15 @@ class OthersRequests:
         if isinstance(start_time, Recorded):
             return
         took_ns = _ns(response_time, NS_PER_MS)
-        now_ns = time.monotonic_ns()
-        mark_reported()
+        now_ns, greenlet = time.monotonic_ns(), getcurrent()
+        mark_reported(greenlet)
         handled = sys.exception()
-        is_stopped = isinstance(handled, GreenletExit)
+        is_stopped = handled is not None and isinstance(handled, GreenletExit)
         in_on_stop = is_stopped and caught_by_locust(handled)
         if not in_on_stop:
             note_activity(now_ns)
-        if _was_recorded(f"{request_type} {name}", took_ns):
-            count_request(life_of(getcurrent()), f"{request_type} {name}", FAILED if exception else OK)
+        if recorder.latency.newest and _was_recorded(f"{request_type} {name}", took_ns):
+            count_request(life_of(greenlet), f"{request_type} {name}", FAILED if exception else OK)
             return
         operation = recorder.names.operation(request_type, name)
         if not isinstance(response, _LOCUST_RESPONSES):
@@ -102,21 +103,26 @@ class OthersRequests:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
             recorder.evidence.heard.add(operation)
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
-            recorder.latency.cancelled(operation, since_ns - note_request(getcurrent(), since_ns), since_ns, now_ns)
+            recorder.latency.cancelled(operation, since_ns - note_request(greenlet, since_ns), since_ns, now_ns)
             recorder.latency.newest = None
-            count_request(life_of(getcurrent()), operation, CANCELLED)
+            count_request(life_of(greenlet), operation, CANCELLED)
             return
-        note_loss(getcurrent(), now_ns if exception else None)
-        if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
-            recorder.evidence.refused[shortage] += 1
-        if exception and not isinstance(exception, _BROKE_OFF):
-            recorder.evidence.note_failed_status(operation, getattr(response, "status_code", None))
-        if Diversions.are_counted and not exception and response is not None and (place := diversion_of(url, response)):
-            recorder.evidence.count_diversion(operation, place)
-        outcome = FAILED if exception else OK
-        if not exception and isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code:
-            outcome = NO_RESPONSE
+        note_loss(greenlet, now_ns if exception else None)
+        if exception:
+            outcome = FAILED
+            _note_cause(operation, exception, response)
+        else:
+            outcome = NO_RESPONSE if isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code else OK
+            if Diversions.are_counted and response is not None and (place := diversion_of(url, response)):
+                recorder.evidence.count_diversion(operation, place)
         record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), outcome)
+
+
+def _note_cause(operation: str, exception: Any, response: Any) -> None:
+    if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
+        recorder.evidence.refused[shortage] += 1
+    if not isinstance(exception, _BROKE_OFF):
+        recorder.evidence.note_failed_status(operation, getattr(response, "status_code", None))
 
 
 class LoggedRequests:
@@ -133,17 +139,26 @@ class LoggedRequests:
         recorder.gatherers.add(self)
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
-        method, name = recorder.names.row(method, name)
         caller = _recording_caller(sys._getframe(1))
-        shown_ms = response_time
-        took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
-        if caller in ("", STATISTICS_LISTENER) and took_ns and (late_ns := lateness_ns(now_ns - took_ns)):
-            shown_ms = float(response_time) + late_ns / NS_PER_MS  # scripts and the web UI read Locust's table
-        self._log_request(method, name, shown_ms, content_length)
+        if caller in ("", STATISTICS_LISTENER):
+            self.log_with_lateness(method, name, response_time, content_length)
+        else:
+            self._log_request(*recorder.names.row(method, name), response_time, content_length)
         if not caller:
             self._schedule()
+            took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
             late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
-            self._requests.append((f"{method} {name}", took_ns, now_ns, late_ns, life_of(getcurrent())))
+            self._requests.append(
+                (recorder.names.operation(method, name), took_ns, now_ns, late_ns, life_of(getcurrent()))
+            )
+
+    def log_with_lateness(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
+        """Add a request to Locust's table, which scripts and the web UI read, with the time since it was due."""
+        method, name = recorder.names.row(method, name)
+        took_ns = hasattr(getcurrent(), TASK_PART) and _ns(response_time, NS_PER_MS)
+        if took_ns and (late_ns := lateness_ns(time.monotonic_ns() - took_ns)):
+            response_time = float(response_time) + late_ns / NS_PER_MS
+        self._log_request(method, name, response_time, content_length)
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
@@ -215,6 +230,8 @@ def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
 
 def _ns(value: Any, ns_per_unit: float) -> int | None:
     """Convert a time to nanoseconds. Returns None unless it is a finite, nonnegative number."""
+    if type(value) is float:
+        return int(value * ns_per_unit) if 0.0 <= value < math.inf else None
     try:
         is_time = math.isfinite(value) and value >= 0  # any number: numpy's, Decimal, Fraction
     except (TypeError, ValueError, OverflowError):
@@ -233,5 +250,5 @@ def record_all_requests(environment: Any) -> None:
         environment.events.request.add_listener(_note_if_failed)
     else:
         environment.events.request.add_listener(OthersRequests())
-        LoggedRequests(environment.stats)
+        log_successes_with(environment, LoggedRequests(environment.stats).log_with_lateness)
         track_stock_clients(environment)

@@ -32,7 +32,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.patches import wrap
-from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
@@ -78,9 +78,9 @@ _failed_attempts: dict[Any, list[str]] = {}
 _is_tracking = False
 
 
-def mark_reported() -> None:
-    """The current greenlet has fired the event of its request."""
-    _in_flight.pop(getcurrent(), None)
+def mark_reported(greenlet: Any) -> None:
+    """This greenlet has fired the event of its request."""
+    _in_flight.pop(greenlet, None)
 
 
 def waiting_greenlets() -> list[Any]:
@@ -120,7 +120,8 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
             return send(self, method, url, *arguments, **named)
         greenlet = getcurrent()
         name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
-        sent = _in_flight[greenlet] = _Request(self, method, url, name, named.get("params"), time.monotonic_ns())
+        fields = self, method, url, name, named.get("params"), time.monotonic_ns()
+        sent = _in_flight[greenlet] = tuple.__new__(_Request, fields)  # without the constructor's Python frame
         response = None
         is_streamed = named.get("stream", vars(self).get("stream"))  # requests has a default in the session
         due_ns = sent.call_ns - lateness_ns() if is_streamed else 0
@@ -259,7 +260,7 @@ def record_request(
     """
     greenlet = getcurrent()
     if late_ns is None:
-        late_ns = take_lateness_ns(greenlet, took_ns, return_ns)
+        late_ns = take_lateness_ns(greenlet, took_ns, return_ns) if hasattr(greenlet, TASK_PART) else 0
         count_request(getattr(greenlet, USER_LIFE, None), operation, outcome)
     recorder.evidence.heard.add(operation)
     greenlet.last_success = (operation, return_ns) if outcome == OK else None
