@@ -9,6 +9,8 @@ more gets another one.
 import functools
 import os
 import ssl
+import stat
+import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +26,8 @@ from swarmproof.load.locust_adapter.patches import Function, around
 _MAX_CACHED: Final = 32
 #: A context that loads more bundles gets a private store. Otherwise it would build a new one for each further bundle.
 _MAX_COMBINED: Final = 4
+#: That of the coarsest file systems. A younger file can change again without a new timestamp.
+_TIMESTAMP_STEP_S: Final = 2
 
 _DEFAULTS: Final = ssl.get_default_verify_paths()
 #: Python's class, which has none of the wrappers below.
@@ -32,11 +36,12 @@ _PlainContext: Final[type[ssl.SSLContext]] = gevent.ssl.SSLContext.__mro__[1]
 
 @dataclass(frozen=True)
 class _Source:
-    """What a context is asked to load. It includes the content of a file, because a script may rewrite that."""
+    """What a context is asked to load. A file that has been rewritten is another source."""
 
     path: str | None
-    #: Comparing is much faster than hashing.
+    #: Empty for a file that `version` identifies. Comparing is much faster than hashing.
     content: bytes | str = field(hash=False)
+    version: tuple[int, ...] = ()
     #: For the system's defaults, the directories that OpenSSL searches during a handshake.
     directories: str | None = None
 
@@ -59,8 +64,11 @@ def _parse(source: _Source) -> _Bundle | None:
 
 def _file_bundle(path: Any, directories: str | None = None) -> _Bundle | None:
     with suppress(OSError, TypeError, ValueError):
-        if (file := Path(path)).is_file():  # a pipe can be read only once
-            return _parse(_Source(os.fspath(path), file.read_bytes(), directories))
+        status = os.stat(path := os.fspath(path))
+        if stat.S_ISREG(status.st_mode):  # a pipe can be read only once
+            content = Path(path).read_bytes() if time.time() - status.st_ctime < _TIMESTAMP_STEP_S else b""
+            version = status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
+            return _parse(_Source(path, content, version, directories))
     return None
 
 
