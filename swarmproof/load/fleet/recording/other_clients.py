@@ -25,6 +25,7 @@ from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
+from swarmproof.load.locust_adapter.http_clients.cookie_jar import use_faster_cookie_jars
 from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.listeners import log_successes_with
@@ -252,3 +253,4 @@ def record_all_requests(environment: Any) -> None:
         environment.events.request.add_listener(OthersRequests())
         log_successes_with(environment, LoggedRequests(environment.stats).log_with_lateness)
         track_stock_clients(environment)
+        use_faster_cookie_jars()

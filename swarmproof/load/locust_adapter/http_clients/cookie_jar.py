@@ -1,0 +1,63 @@
+"""Skips work without effect in the cookie jar of Locust's FastHttpUser, which makes up for much of our recording."""
+
+import functools
+import time
+from http import cookiejar
+from typing import Any, Final
+
+from gevent.monkey import get_original
+from locust.contrib.fasthttp import FastHttpSession, FastResponse
+
+from swarmproof.load.locust_adapter.patches import Function, around
+
+#: gevent's lock is written in Python. A jar does no I/O, so it needs to exclude only other threads of the system.
+_NativeLock: Final = get_original("_thread", "RLock")
+
+
+class _Policy(cookiejar.DefaultCookiePolicy):
+    def path_return_ok(self, path: str, request: Any) -> bool:
+        return path == "/" or super().path_return_ok(path, request)  # without parsing the URL
+
+
+class _Jar(cookiejar.CookieJar):
+    """Stores and sends the same cookies as its base class."""
+
+    #: By domain, path and name.
+    _cookies: dict[str, dict[str, dict[str, cookiejar.Cookie]]]
+    _cookies_lock: Any
+
+    def add_cookie_header(self, request: Any) -> None:
+        if self._cookies:
+            super().add_cookie_header(request)
+
+    def extract_cookies(self, response: Any, request: Any) -> None:
+        headers = response.headers if type(response) is FastResponse else None
+        if headers is None or "set-cookie" in headers or "set-cookie2" in headers:
+            super().extract_cookies(response, request)
+
+    def clear_expired_cookies(self) -> None:
+        now = time.time()
+        with self._cookies_lock:
+            for paths in self._cookies.values():
+                for cookies in paths.values():
+                    for cookie in cookies.values():
+                        if cookie.expires is not None and cookie.expires <= now:
+                            super().clear_expired_cookies()
+                            return
+
+
+def speed_up(jar: Any) -> None:
+    """Change a jar in place, since a plugin may have filled or shared it. Subclasses are left alone."""
+    if type(jar) is cookiejar.CookieJar and type(policy := vars(jar)["_policy"]) is cookiejar.DefaultCookiePolicy:
+        jar.__class__, policy.__class__ = _Jar, _Policy
+        vars(jar)["_cookies_lock"] = _NativeLock()
+
+
+@functools.cache
+def use_faster_cookie_jars() -> None:
+    """Speed up the jar of each session that is created from now on."""
+
+    @around(FastHttpSession, "__init__")
+    def create(original: Function, session: Any, *arguments: Any, **named: Any) -> None:
+        original(session, *arguments, **named)
+        speed_up(session.cookiejar)
