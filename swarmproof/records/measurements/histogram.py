@@ -259,6 +259,12 @@ class GrowingHistogram:
             self._min_us = min(self._min_us, value_us)
             self._max_us = max(self._max_us, value_us)
 
+    def copy(self) -> "GrowingHistogram":
+        other = GrowingHistogram()
+        other._counts = self._counts.copy()
+        other._min_us, other._max_us, other._sum_us = self._min_us, self._max_us, self._sum_us
+        return other
+
     def pack(self) -> list[object]:
         """As `Histogram.pack`."""
         indices = sorted(self._counts)

@@ -314,10 +314,14 @@ class Second:
 
     def add_one(self, response_us: int, service_us: int) -> None:
         if self._one_by_one is None:
-            self._one_by_one = GrowingHistogram(), GrowingHistogram()
+            self._one_by_one = (both := GrowingHistogram()), both  # the times are equal until a request is late
         response, service = self._one_by_one
+        if service is not response:
+            service.add(service_us)
+        elif service_us != response_us:
+            self._one_by_one = response, (service := response.copy())
+            service.add(service_us)
         response.add(response_us)
-        service.add(service_us)
 
     def compact(self) -> None:
         if self._one_by_one is not None:

@@ -9,14 +9,17 @@ from locust.contrib.fasthttp import FastRequest, FastResponse
 
 from swarmproof.load.locust_adapter.http_clients.cookie_jar import speed_up
 
+HOSTS = ("shop.test", "Shop.test", "www.shop.test", "shop.test.other.test", "127.0.0.1:81", "localhost", "[::1]")
 ATTRIBUTES = ("Path=/", "Path=/a", "Domain=shop.test", "Secure", "Max-Age=0", "Max-Age=86400", "Version=1")
 
 
 def conversation(jar, seed):
     """Yield what the jar sends and has after each of some random exchanges."""
     chance = random.Random(seed)
-    for number in range(30):
-        origin = chance.choice(("http://shop.test", "https://www.shop.test", "https://other.test"))
+    for number in range(60):
+        if number == 50:
+            jar._policy.set_blocked_domains(["shop.test"])
+        origin = chance.choice(("http://", "https://")) + chance.choice(HOSTS)
         request = FastRequest(origin + chance.choice(("", "/", "/a", "/a/b?c=/", "/ab")), headers=Headers())
         jar.add_cookie_header(request)
         field = chance.choice(("Set-Cookie", "SET-COOKIE", "Set-Cookie2", "Other"))

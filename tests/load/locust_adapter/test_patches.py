@@ -29,7 +29,7 @@ WRAPPED = {
     "locust.argument_parser": "download_locustfile_from_master",
     "locust.clients.HttpSession": "request",
     "locust.clients.ResponseContextManager": "__exit__ failure",
-    "locust.contrib.fasthttp.FastHttpSession": "request",
+    "locust.contrib.fasthttp.FastHttpSession": "__init__ request",
     "locust.contrib.fasthttp.LocustUserAgent": "_handle_error",
     "locust.contrib.fasthttp.ResponseContextManager": "__exit__ failure",
     "locust.env.Environment": "create_master_runner",

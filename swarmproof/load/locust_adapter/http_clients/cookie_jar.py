@@ -1,6 +1,7 @@
 """Skips work without effect in the cookie jar of Locust's FastHttpUser, which makes up for much of our recording."""
 
 import functools
+import re
 import time
 from http import cookiejar
 from typing import Any, Final
@@ -12,11 +13,26 @@ from swarmproof.load.locust_adapter.patches import Function, around
 
 #: gevent's lock is written in Python. A jar does no I/O, so it needs to exclude only other threads of the system.
 _NativeLock: Final = get_original("_thread", "RLock")
+#: A host that Python's jar takes as it is: in lower case, and with a dot.
+_PLAIN_HOST: Final = re.compile(r"https?://([a-z0-9-]+\.[a-z0-9.-]+)(?::[0-9]+)?/")
 
 
 class _Policy(cookiejar.DefaultCookiePolicy):
     def path_return_ok(self, path: str, request: Any) -> bool:
         return path == "/" or super().path_return_ok(path, request)  # without parsing the URL
+
+    def domain_return_ok(self, domain: str, request: Any) -> bool:
+        is_unrestricted = not self.blocked_domains() and self.allowed_domains() is None
+        return (is_unrestricted and _goes_to(domain, request)) or super().domain_return_ok(domain, request)
+
+    def return_ok_domain(self, cookie: cookiejar.Cookie, request: Any) -> bool:
+        return _goes_to(cookie.domain, request) or super().return_ok_domain(cookie, request)
+
+
+def _goes_to(domain: str, request: Any) -> bool:
+    """Whether this is exactly the request's host. False leaves the question to Python."""
+    found = _PLAIN_HOST.match(request.get_full_url())
+    return found is not None and found[1] == domain
 
 
 class _Jar(cookiejar.CookieJar):

@@ -7,8 +7,10 @@ import numpy as np
 import pytest
 
 from swarmproof.load.fleet.recording.histograms import Results
+from swarmproof.records.measurements.histogram import GrowingHistogram
 from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder
+from swarmproof.records.measurements.latency_recorder import Second
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
 
 S = 1_000_000_000
@@ -99,3 +101,12 @@ def test_the_next_run_waits_until_the_last_one_is_written(run: RunDirectory) -> 
     results.forget()
     assert all(run.file(name).exists() for name in FILES)
     writer.get()
+
+
+def test_response_and_service_times_differ_from_the_first_late_request_on() -> None:
+    second, response, service = Second(), GrowingHistogram(), GrowingHistogram()
+    for response_us, service_us in ((5, 5), (7, 7), (900, 3), (8, 8)):
+        second.add_one(response_us, service_us)
+        response.add(response_us)
+        service.add(service_us)
+        assert second.pack()[1:] == [response.pack(), service.pack()]
