@@ -37,6 +37,12 @@ def get(user: "Shopper") -> None:
             response.failure("wrong item")
 
 
+def last_get(user: "Shopper") -> None:
+    """The user stays connected but idle, so that thousands of users do not starve those that have yet to start."""
+    get(user)
+    time.sleep(int(os.environ["TRAFFIC_LIMIT_S"]))
+
+
 def post(user: "Shopper", ref: str = "") -> None:
     number = random.getrandbits(30)
     key = ref or f"order-{number}"

@@ -61,7 +61,9 @@ def start_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
 def connections(sides: Sequence[Side], size: Size) -> Rounds:
     """Count the connections and the users in nginx's log, once every user has sent a request after a pause."""
     ((tool, traffic),) = sides
-    traffic = traffic._replace(users=size.users, think_s=3, reconnects=1, logged="$connection $http_authorization")
+    traffic = traffic._replace(
+        task="last_get", users=size.users, think_s=3, reconnects=1, logged="$connection $http_authorization"
+    )
     with _together([(tool, traffic)]) as (run,), run.profiled():
         run.wait_until(lambda seen: seen.requests >= 2 * size.users and read_log(run.server.log())[1] == size.users)
         return [read_log(run.server.log())]
