@@ -4,6 +4,7 @@ The jar's own tables are the only state, so whatever a script does to the jar or
 request. Other policies and unusual cookies go through the standard library's methods, which are far slower.
 """
 
+import re
 import time
 import urllib.request
 from collections.abc import Iterable, Sequence
@@ -17,6 +18,9 @@ from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths,
 
 # With more paths in a domain, the matching ones are looked up. A cookie without `Path` adds one for each directory.
 _MAX_SCANNED_PATHS: Final = 16
+
+# It begins with the end of the name, because a literal start is searched for fastest.
+_SET_COOKIE2: Final = re.compile(rb"2:(?<=(?i:-cookie)2:)").search
 
 _ByPath = dict[str, dict[str, Cookie]]
 
@@ -103,7 +107,7 @@ class Cookies(CookieJar):
     def receive(self, url: str, head: Head) -> None:
         """Keep what the response from this URL sets."""
         site, target = self._place if url is self._url else site_and_path(url)
-        if site is None or not getattr(self._policy, "has_default_rules", False) or b"-cookie2:" in head.raw.lower():
+        if site is None or not getattr(self._policy, "has_default_rules", False) or _SET_COOKIE2(head.raw):
             self.take(url, head.fields)
             return
         received = []

@@ -64,6 +64,11 @@ def _redact(text: str) -> str:
 _redact_cached = lru_cache(maxsize=4096)(_redact)
 
 
+def redact_path(path: str) -> str:
+    """As `redact`, for a text that seldom repeats: the cache would cost more than the search in most paths."""
+    return redact(path) if _known or may_have_secrets(path) or _recent.find(path) else path
+
+
 def redact_known(text: str) -> str:
     """Hide only remembered values. For evidence, in which `token=7` is data."""
     return hide(text, find_known(text))
@@ -83,7 +88,7 @@ def find_all(text: str) -> list[Span]:
         values = dict.fromkeys(text[start:end] for start, end in spans)
         for value in islice(filter(_is_unmistakable, values), _MAX_REPEATED):
             spans += _occurrences(value, text)
-    return [*spans, *(find_known(text) if _known else _recent.find(text))]
+    return [*spans, *find_known(text)]
 
 
 def _is_unmistakable(value: str) -> bool:

@@ -55,7 +55,7 @@ class Appender:
         written = 0
         try:
             while written < len(records):
-                written += os.write(self._fd, records[written:])
+                written += os.write(self._fd, records[written:] if written else records)
         except OSError as error:
             with contextlib.suppress(OSError):  # readers cope with half a record at the end
                 os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)

@@ -25,7 +25,7 @@ from swarmproof.records.tracking.call_outcomes import (
     Delivery,
 )
 
-_URL: Final = re.compile(r"(?:\w+://[^/?#]*)?([^?#;]*)([^#]*)")
+_URL: Final = re.compile(r"(?:\w++://[^/?#]*+|)([^?#;]*+)([^#]*+)")
 #: A redirect is looked for among so many of the latest attempts, as an event loop interleaves requests.
 _HOPS_SEARCHED: Final = 8
 _ANSWERS: Final = {2: Answer.REPLY, 3: Answer.REDIRECT}
@@ -90,9 +90,8 @@ def _publish(moment: Moment, call: CallOutcome) -> None:
 class CallLog:
     """The attempts of one greenlet."""
 
-    in_block = has_used_http2 = False
-
     def __init__(self) -> None:
+        self.in_block = self.has_used_http2 = False
         #: Outside a block, only the latest.
         self.calls: list[CallOutcome] = []
         self.last: CallOutcome | None = None
@@ -166,7 +165,8 @@ class CallLog:
             self._redirected = [*self._redirected[-_HOPS_SEARCHED:], call]
         if not call.ended_ns:
             call.ended_ns = monotonic_ns()
-            _publish(_ENDED, call)
+            if _ENDED in LISTENERS:
+                _publish(_ENDED, call)
 
     def add_outcome(self, call: CallOutcome) -> None:
         """Add a complete record. A client that learns more later changes the record."""

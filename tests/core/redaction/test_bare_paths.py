@@ -2,8 +2,7 @@
 
 import random
 
-from swarmproof.core.redaction import redact
-from swarmproof.core.redaction.known import forget, remember_recent, remember_secret
+from swarmproof.core.redaction.known import forget, redact_path, remember_recent, remember_secret
 from swarmproof.core.redaction.patterns import find_secrets, may_have_secrets
 
 SECRET = "x7Kq92LmZp41vB8sT3wY"
@@ -22,6 +21,6 @@ def test_a_remembered_value_is_hidden_in_a_bare_path():
     for remember in (remember_secret, remember_recent):
         try:
             remember(SECRET)
-            assert redact(f"/carts/{SECRET}") == "/carts/***"
+            assert redact_path(f"/carts/{SECRET}") == "/carts/***"
         finally:
             forget()

@@ -51,7 +51,7 @@ class Script(random.Random):
                     getattr(ref, method)()
             if type(write) is Write:
                 ref.assign(self.mostly(None, 7))
-        return dataclasses.astuple(write.usual)
+        return dataclasses.replace(write.usual)
 
 
 def records_of_script(directory):

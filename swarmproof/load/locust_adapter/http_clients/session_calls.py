@@ -10,6 +10,7 @@ from swarmproof.load.locust_adapter.http_clients.caught_responses import script_
 from swarmproof.load.locust_adapter.patches import Function
 from swarmproof.records.tracking.call_log import CallLog, current_log, log_for
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decision
+from swarmproof.records.tracking.graphql import is_graphql
 
 #: Each takes the session, the arguments of `request` by name, and a function that sends it. It returns the response.
 #: They are called while anybody subscribes to attempts.
@@ -53,11 +54,11 @@ def note_response(log: CallLog, before: CallOutcome | None, response: Any, is_ca
     """Connect a session's response with its attempts, which are those after `before`."""
     if (last := log.last) is None or last is before:
         return
-    if log.in_block and not is_streamed:
-        last.note_graphql_errors(lambda: response.content)
+    if log.in_block and not is_streamed and is_graphql(last.request):
+        last.note_graphql_errors(functools.partial(getattr, response, "content"))
     if is_caught:
         response.wire_attempts = calls = [last]
-        for hop in log.calls[-2::-1]:
+        for hop in log.calls[-2::-1] if len(log.calls) > 1 else ():
             if hop is before or hop.answer is not Answer.REDIRECT:
                 break
             calls.append(hop)

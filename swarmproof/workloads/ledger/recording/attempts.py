@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
-from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.known import redact_path
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import (
@@ -134,7 +134,7 @@ def _words(text: str) -> set[str]:
 
 def storable(text: str) -> str:
     """Return a path or code as it is recorded: without secrets, and of bounded length."""
-    text = redact(text)[:MAX_PATH_LENGTH]
+    text = redact_path(text)[:MAX_PATH_LENGTH]
     return text if text.isascii() else text.encode("utf-8", "backslashreplace").decode()
 
 

@@ -29,7 +29,7 @@ def _forms_of(ref: str) -> Collection[bytes]:
     """Return the spellings of a ref that are looked for in requests."""
     if len(ref) < MIN_SEARCHED_LENGTH:
         return ()
-    if not (plain := ref.encode()).strip(_NEVER_ESCAPED):
+    if (plain := ref.encode()).isalnum() or not plain.strip(_NEVER_ESCAPED):
         return (plain,)
     return {form.encode() for form in (ref, quote(ref), quote_plus(ref), json.dumps(ref)[1:-1])}
 
@@ -37,17 +37,16 @@ def _forms_of(ref: str) -> Collection[bytes]:
 class Scope(CallLog):
     """The open blocks of one greenlet, outermost first, and the attempts that it has made in them."""
 
-    in_block = True
-
     def __init__(self, blocks: list["Block"]) -> None:
         CallLog.__init__(self)
+        self.in_block = True
         self.blocks = blocks
         #: With the blocks in which each began: a stream's messages may follow when others are open.
         self.by_call: dict[CallOutcome, tuple[BlockAttempt, list[Block]]] = {}
 
     def add(self, call: CallOutcome) -> CallOutcome:
         attempt = BlockAttempt(call, len(self.blocks))
-        self.by_call[call] = attempt, self.blocks[:]
+        self.by_call[call] = attempt, self.blocks.copy()
         for block in self.blocks:
             block.attempts.append(attempt)
         return CallLog.add(self, call)
@@ -138,8 +137,9 @@ class Block:
 
     def close(self) -> None:
         self.is_closed = True
-        WATCHED.pop(self, None)
-        for greenlet in (self._owner, *self.greenlets):
+        if WATCHED:
+            WATCHED.pop(self, None)
+        for greenlet in (self._owner, *self.greenlets) if self.greenlets else (self._owner,):
             scope = SCOPES.get(greenlet)
             if scope and self in scope.blocks:
                 scope.blocks.remove(self)

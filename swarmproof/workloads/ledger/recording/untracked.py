@@ -10,6 +10,7 @@ import time
 import zlib
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
@@ -69,9 +70,10 @@ class _Request(NamedTuple):
 
 def note_write(ledger: str, ref: str) -> None:
     """Remember the current user's first and latest acknowledged write."""
-    refs = vars(getcurrent()).setdefault("written_refs", {})
-    refs.setdefault((ledger, "first"), ref)
-    refs[ledger, "latest"] = ref
+    try:
+        getcurrent().written_refs[ledger][1] = ref
+    except (AttributeError, KeyError):
+        vars(getcurrent()).setdefault("written_refs", {})[ledger] = [ref, ref]
 
 
 def _digest(text: str) -> int:
@@ -146,7 +148,7 @@ class Untracked:
         if self._seen[kind] >= FIRST_REQUESTS:
             self._omitted[kind.key] += SKIPPED.get(kind.key, 0)
             SKIPPED[kind.key] = 0
-        self._pending.append((call, kind, [*vars(getcurrent()).get("written_refs", {}).values()]))
+        self._pending.append((call, kind, [*chain(*vars(getcurrent()).get("written_refs", {}).values())]))
         while len(self._pending) > (_BATCH if self._pending[0][0].ended_ns else _MAX_PENDING):
             self._add(*self._pending.popleft())
 

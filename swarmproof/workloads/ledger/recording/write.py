@@ -3,9 +3,10 @@
 import itertools
 import logging
 import secrets
+import sys
 from collections import defaultdict
 from collections.abc import Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
@@ -69,6 +70,8 @@ class Usual:
     has_sent: bool = False
     #: `OTHER_THREAD`, once another thread has sent the ref of a block.
     unobserved: str = ""
+    #: The number of imported modules when a block last looked for native clients.
+    modules: int = field(default=0, compare=False)
 
 
 def key_text(ledger: str, what: str, value: object) -> str:
@@ -90,8 +93,7 @@ class Writer:
         self._events = recorder.events
         self._log = LedgerLog(self._events, name) if self._events else None
         # Not from `random`, which scripts seed.
-        self._prefix = f"r{secrets.token_hex(6)}"
-        self._numbers = itertools.count()
+        self._refs = map(f"r{secrets.token_hex(6)}%07x".__mod__, itertools.count())
         self._given: set[str] = set()
         self._warnings: set[str] = set()
         #: Whether it has recorded a value, a change or a deletion.
@@ -120,7 +122,7 @@ class Writer:
 
     def new_ref(self, given: object) -> str:
         if given is None:
-            return f"{self._prefix}{next(self._numbers):07x}"
+            return next(self._refs)
         ref = self.key_text("a ref", given)
         if ref in self._given:
             raise ValueError(f"Ledger({self.name!r}): a ref was passed to write() twice; retry inside one block")
@@ -138,6 +140,8 @@ class Writer:
 
 class Ref(str):
     """The unique value of one write. Send it with the request, or `assign` the id that the server returns."""
+
+    __slots__ = ("__dict__", "__weakref__", "_write")  # the dict is made only if a script uses it
 
     _write: "Write"
 
@@ -189,8 +193,6 @@ class Write:
 
     def _log_end(self, log: LedgerLog, status: str, trace: str, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
-        if status == OK:
-            recorder.evidence.note_write(self._writer.name)
         log.end_write(
             self._number,
             self._ref,
@@ -202,6 +204,7 @@ class Write:
             values=self._values,
         )
         if status == OK:
+            recorder.evidence.note_write(self._writer.name)
             note_write(self._writer.name, self._ref)
 
     def __enter__(self) -> Ref:
@@ -211,7 +214,7 @@ class Write:
         log = self._writer.log
         self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
         self._block = Block(self._ref)
-        self._is_watched = bool(self.usual.unobserved) or self.usual.blocks < WATCHED_BLOCKS
+        self._is_watched = self.usual.unobserved != "" or self.usual.blocks < WATCHED_BLOCKS
         if self._is_watched:
             self._block.watch()
         ref = Ref(self._ref)
@@ -313,6 +316,9 @@ class Write:
     def _unseen_client(self, block: Block) -> str:
         """Return a client that has left only indirect signs, and may have made the write."""
         usual = self.usual
+        if usual.evidence == 2 and usual.modules == len(sys.modules):  # at most the same warning would follow
+            return ""
+        usual.modules = len(sys.modules) if usual.evidence == 2 else 0
         if package := native_http_client():
             if usual.evidence < 2 and not self._shows_its_client(block):
                 return package
