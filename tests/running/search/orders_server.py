@@ -2,8 +2,8 @@
 
     python orders_server.py PORT DATA LOG safe|lazy
 
-`lazy` stores orders only when they are read, so a kill loses the others. LOG gets a line for each order before it is
-acknowledged, and one with all orders for each read.
+`lazy` stores orders only when they are read, and not the newest, so a kill loses some even just after a read. LOG gets
+a line for each order before it is acknowledged, and one with all orders for each read.
 """
 
 import json
@@ -11,6 +11,9 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+
+#: More than the users, each of which may have an unanswered order at a kill.
+UNSTORED_ORDERS = 5
 
 port, data, log, mode = sys.argv[1:]
 stored, lock, pending = Path(data, "orders"), threading.Lock(), []
@@ -24,23 +27,25 @@ def append(path, lines):
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         ref = self.rfile.read(int(self.headers["Content-Length"])).decode()
+        if not ref:  # the user was stopped between the head and the body
+            return
         with lock:
             pending.append(ref)
             if mode == "safe":
-                self.flush()
+                self.store(len(pending))
             append(log, [json.dumps({"data": data, "acknowledged": ref})])
         self.reply(b"")
 
     def do_GET(self):
         with lock:
-            self.flush()
-            orders = stored.read_text().split()
+            self.store(max(1, len(pending) - UNSTORED_ORDERS))  # a list without its oldest orders may be a page
+            orders = stored.read_text().split() + pending
             append(log, [json.dumps({"data": data, "read": orders})])
         self.reply(json.dumps(orders).encode())
 
-    def flush(self):
-        append(stored, pending)
-        pending.clear()
+    def store(self, count):
+        append(stored, pending[:count])
+        del pending[:count]
 
     def reply(self, body):
         self.send_response(200)
