@@ -14,6 +14,9 @@ from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 from tests.support.verdicts import code_without_lag
 
 PASSWORD = "s3cret-Key-91"
+FIXED_TIME = 'run_time = "7s"\n'
+#: Without a run time, the load goes on until it has shown the recovery, however late the fault is injected.
+UNTIL_RECOVERED = "[evidence]\nrecovery_within_s = 4\n"
 LOCUSTFILE = """
 import os
 from locust import HttpUser, constant, task
@@ -38,11 +41,13 @@ def swarmproof(folder: Path, fault: str) -> "subprocess.CompletedProcess[str]":
     return done
 
 
-def run(folder: Path, targets: str, fault: str, *, host: str, options: str = "") -> tuple[int, dict[str, Any], str]:
+def run(
+    folder: Path, targets: str, fault: str, *, host: str, options: str = "", ending: str = FIXED_TIME
+) -> tuple[int, dict[str, Any], str]:
     """Return the exit code, the ledger's evidence and everything that was printed or stored."""
     (folder / "buyers.py").write_text(LOCUSTFILE.format(options=options))
-    load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nrun_time = "7s"\nhost = "{host}"\n'
-    (folder / "plan.toml").write_text(load + 'env = {PAYMENTS = "{payments.url}"}\n' + targets)
+    load = f'[load]\nlocustfile = "buyers.py"\nusers = 2\nspawn_rate = 10\nhost = "{host}"\n'
+    (folder / "plan.toml").write_text(load + 'env = {PAYMENTS = "{payments.url}"}\n' + ending + targets)
     done = swarmproof(folder, fault)
     verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
     (ledger,) = (one for one in verdict["checks"] if one["name"] == "ledger charges")
@@ -72,8 +77,9 @@ def test_a_retry_charges_twice_only_after_a_replaced_reply_and_without_a_key(
     command = json.dumps([*PROGRAM, "shop", "{port}", "{payments.url}", key])
     shop = f'[[target]]\nkind = "command"\nname = "shop"\ncommand = {command}\nready = "http://127.0.0.1:{{port}}/"\n'
     with sandbox(tmp_path, tls=True) as service:
-        fault = f"link payments {toxic} from=shop @1.5s for 1s"
-        found, evidence, _ = run(tmp_path, service.table + shop, fault, host="{shop.url}")
+        fault = f"link payments {toxic} from=shop @1.5s for 2s"
+        ending = UNTIL_RECOVERED if code == EXIT_VALID else FIXED_TIME
+        found, evidence, _ = run(tmp_path, service.table + shop, fault, host="{shop.url}", ending=ending)
     assert (found, evidence["duplicated"]) == (code, charged_twice(service))
     assert bool(charged_twice(service)) == (code == EXIT_INVALID)
 

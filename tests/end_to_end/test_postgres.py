@@ -14,10 +14,11 @@ from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.further
 
+#: Without a run time, the load outlasts the failover and pg_rewind, however long they take.
 SHORTER = {
-    'run_time = "40s"': 'run_time = "10s"',
-    'at = "6s"': 'at = "2s"',
-    'restart_after = "3s"': 'restart_after = "2s"',
+    'run_time = "40s"': "",
+    "[load]": "[evidence]\nrecovery_within_s = 5\n[load]",
+    'at = "6s"': "after_operations = 200",
 }
 #: A load that the machine stalls must still write while the primary is cut off.
 CERTAIN_LOSS = {

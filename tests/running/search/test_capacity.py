@@ -28,10 +28,10 @@ def write_plan(folder, capacity, mode="queue"):
     (folder / "plan.toml").write_text(f'{target}[load]\nlocustfile = "locustfile.py"\n')
 
 
-def on_running_server(folder, capacity, mode, *words):
+def on_running_server(folder, capacity, mode, *words, threshold=THRESHOLD):
     with closing(Process([sys.executable, str(SERVER), "0", str(capacity), mode])) as server:
         host = f"http://127.0.0.1:{server.read_line().split()[-1]}"
-        return command(folder, "capacity", "locustfile.py", "--host", host, *THRESHOLD, *words)
+        return command(folder, "capacity", "locustfile.py", "--host", host, *threshold, *words)
 
 
 def assert_found(result, capacity):
@@ -59,7 +59,8 @@ def test_the_capacity_of_a_queue_is_found_and_drawn(tmp_path):
 @pytest.mark.further
 def test_max_rate_is_never_exceeded_and_gives_a_lower_bound(tmp_path):
     write_locustfile(tmp_path)
-    result = on_running_server(tmp_path, 1000, "queue", "--max-rate", "20/s")
+    # A pause of the machine must not break the threshold, which would give an upper bound.
+    result = on_running_server(tmp_path, 1000, "queue", "--max-rate", "20/s", threshold=("--threshold", "p99 < 3s"))
     assert (result["at_least"], result["upper_per_s"], result["recovers"]) == (True, None, None)
     assert max(step["level"] for step in result["steps"]) == 20
     assert_found(result, 20)
