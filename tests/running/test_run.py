@@ -164,11 +164,8 @@ def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command.close()
 
 
-@pytest.mark.further
-@pytest.mark.parametrize(
-    ("number", "code"),
-    [pytest.param(signal.SIGTERM, 143, marks=pytest.mark.extended), (signal.SIGKILL, -signal.SIGKILL)],
-)
+@pytest.mark.extended
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 143), (signal.SIGKILL, -signal.SIGKILL)])
 def test_a_run_that_is_terminated_or_killed_leaves_nothing(number: signal.Signals, code: int, tmp_path: Path) -> None:
     options = ("-t", "300s", *LIGHT, "--workers", "2", "--fault", "pause leader @1s")
     command = Command("run", "raft-failover", *options, directory=tmp_path)
