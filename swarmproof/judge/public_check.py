@@ -35,8 +35,9 @@ class Check(_Derived):
     evidence: dict[str, Any] = field(default_factory=dict)
     #: One violation as JSON data, with a ``sentence`` that describes it.
     counterexample: dict[str, Any] | None = None
-    #: The keys that violate the check, and those that it could not decide. The verdict lists those of all checks.
+    #: The keys that violate the check. The verdict lists those of all checks.
     invalid_keys: tuple[str, ...] = ()
+    #: The keys that the check could not decide.
     unknown_keys: tuple[str, ...] = ()
     #: The reason in a few words, for a sentence about several checks.
     brief: str = ""

@@ -22,11 +22,13 @@ from swarmproof.targets.stores.systems import SYSTEMS
 class NodeLayout(NamedTuple):
     """Where one node must listen and keep its data. All ports are free, and stay the same when it restarts."""
 
-    #: Its number, from 1, and its name in faults and logs, such as "n1".
+    #: The node's number, from 1.
     number: int
+    #: Its name in faults and logs, such as "n1".
     name: str
-    #: The address and port for clients.
+    #: The address to listen on.
     host: str
+    #: The port for clients.
     port: int
     #: The port for the other nodes.
     peer_port: int

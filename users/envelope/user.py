@@ -35,8 +35,9 @@ class EnvelopeUser(ConnectionHooks, ProtocolUser):
     client_class: ClassVar[type[Client]] = EnvelopeClient
     host = "tcp://127.0.0.1:9000"
     client: EnvelopeClient
-    #: Byte orders of the header and the length prefix: "big" or "little". Options of the same names override these.
+    #: The byte order of the header: "big" or "little". The option of the same name overrides it.
     byte_order: ClassVar[str] = "big"
+    #: The same for the length prefix.
     frame_byte_order: ClassVar[str] = "big"
     #: The widths that differ from the default, such as {"request_id": 4, "payload_len": 0}.
     field_bytes: ClassVar[Mapping[str, int]] = {}

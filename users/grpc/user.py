@@ -43,7 +43,7 @@ def server_of(settings: Any, target: Host, parsed_options: Any, timeout_s: float
 
 
 class GrpcClient(BaseClient):
-    """Holds the channel, and the pace of one lane."""
+    """`self.client` of a `GrpcUser`. It manages the connection; calls go through stubs on `self.channel`."""
 
     request_type = "grpc"
 
@@ -99,8 +99,9 @@ class GrpcUser(ProtocolUser):
 
     #: A `grpc.Channel`. It may be replaced by the result of `grpc.intercept_channel`.
     channel: Any
-    #: The PEM files of a client certificate and, unless that file has it too, its key.
+    #: The PEM file of a client certificate.
     tls_cert: ClassVar[str | None] = None
+    #: The PEM file of the certificate's key, unless `tls_cert` contains it.
     tls_key: ClassVar[str | None] = None
     #: The server's name in requests and in its certificate, if it is not that of the host.
     authority: ClassVar[str | None] = None

@@ -60,6 +60,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     network_timeout: float = 60.0
     #: Seconds that connecting may take.
     connection_timeout: float = 60.0
+    #: The most redirects that one request follows.
     max_redirects: int = 30
     #: How often an unanswered request is retried, unless its method is not idempotent, such as POST.
     max_retries: int = 0
@@ -69,7 +70,9 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     default_headers: dict[str, Any] | None = None
     #: The most connections from one user to one server, for tasks that spawn greenlets.
     concurrency: int = 10
+    #: The host of an HTTP proxy. It requires `proxy_port`.
     proxy_host: str | None = None
+    #: The port of that proxy.
     proxy_port: int | None = None
     #: Connections that several users share.
     client_pool: HTTPClientPool | None = None

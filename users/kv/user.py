@@ -66,7 +66,8 @@ class KvUser(ProtocolUser):
 
     def configure(self, parsed_options: Any) -> None:
         group = self.store_group(self.environment) or ""
-        self.keys = Keyspace.of_run(self.environment, group)
+        #: Provides the keys of this run, as with `keys.append_key()`. Begin other keys with `keys.prefix`.
+        self.keys: Keyspace = Keyspace.of_run(self.environment, group)
         self.run_mark = mark_of(parsed_options, group)
         self._payload_bytes: int = options.payload_bytes(parsed_options)
         self._mix_was_chosen: bool = options.value(parsed_options, "mix") != DEFAULT_MIX

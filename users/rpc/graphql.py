@@ -137,15 +137,17 @@ class GraphQLClient(RpcClient):
 class GraphQLWebSocketUser(RpcUser):
     """An abstract user for a GraphQL server at a ws:// or wss:// host, such as ws://127.0.0.1:4000/graphql.
 
-    class Guest(GraphQLWebSocketUser):
-        connection_params = {"token": TOKEN}
+        class Guest(GraphQLWebSocketUser):
+            connection_params = {"token": TOKEN}
 
-        def on_connect(self):
-            self.client.subscribe("subscription { booked }")
+            def on_connect(self):
+                self.client.subscribe("subscription { booked }")
 
-        @task
-        def add(self):
-            self.client.call("query($a: Int!) { add(a: $a, b: 3) }", {"a": 2}, expect={"add": 5})
+            @task
+            def add(self):
+                self.client.call("query($a: Int!) { add(a: $a, b: 3) }", {"a": 2}, expect={"add": 5})
+
+    `self.client` runs queries, mutations and subscriptions.
     """
 
     abstract = True

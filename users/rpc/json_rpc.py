@@ -9,13 +9,15 @@ from swarmproof.users.rpc.user import RpcUser
 class JsonRpcUser(RpcUser):
     """An abstract user for a JSON-RPC server at a ws://, wss://, tcp:// or tls:// host.
 
-    class Guest(JsonRpcUser):
-        def on_connect(self):
-            self.client.call("login", [TOKEN])
+        class Guest(JsonRpcUser):
+            def on_connect(self):
+                self.client.call("login", [TOKEN])
 
-        @task
-        def add(self):
-            self.client.call("add", [2, 3], expect=5)
+            @task
+            def add(self):
+                self.client.call("add", [2, 3], expect=5)
+
+    `self.client` sends calls and notifications, and receives pushes.
     """
 
     abstract = True

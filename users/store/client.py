@@ -42,8 +42,9 @@ class StoreCluster(Cluster):
 class StoreClient(FurtherClient):
     """`self.client` of a `StoreUser`: it calls the class's store methods at the right node and records the outcome.
 
-    It has the key operations of `KvClient` and those of `FurtherClient`. A write is never repeated if it may have been
-    applied.
+    Operations on keys return a `KvReply`. The others return an answer with a `value`, whose `done` is False if the
+    store raised `NotDone`. All return None after recording a failure. A method with `**where` goes to the leader unless
+    it gets `anywhere=True`. A write is never repeated if it may have been applied.
     """
 
     repeats_writes = False

@@ -192,4 +192,4 @@ class WebSocketClientUser(User):
 
     def __init__(self, environment: Any) -> None:
         super().__init__(environment)
-        self.client = WebSocketClient(self)
+        self.client: WebSocketClient = WebSocketClient(self)

@@ -54,9 +54,11 @@ class Losses:
 
     #: What one write is called in messages, such as "append".
     unit: str
-    #: How many writes were acknowledged, how many of those are missing, and how many took effect more than once.
+    #: How many writes were acknowledged.
     acknowledged: int
+    #: How many acknowledged writes are missing.
     lost: int = 0
+    #: How many writes took effect more than once.
     duplicated: int = 0
     #: Whether more may be lost than the history proves.
     at_least: bool = False
@@ -64,9 +66,11 @@ class Losses:
     undecided: str = ""
     #: Replaces the usual sentence about the counts.
     reason: str = ""
-    #: These become the Check's `counterexample`, and additions to its `evidence` and `not_checked`.
+    #: The Check's `counterexample`.
     example: dict[str, Any] | None = None
+    #: Additions to the Check's `evidence`.
     evidence: dict[str, Any] = field(default_factory=dict)
+    #: Additions to the Check's `not_checked`.
     not_checked: tuple[str, ...] = ()
     #: The lost writes, if the history shows which they are: (key or value, sent, acknowledged), in nanoseconds.
     missing: list[tuple[Any, int, int]] = field(default_factory=list)

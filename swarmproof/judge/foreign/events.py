@@ -38,8 +38,9 @@ class Event(NamedTuple):
     what: str
     #: The value of the reply if it had one, or else that of the request.
     value: Any
-    #: When it was sent and answered, in nanoseconds. `return_ns` is None if the outcome is unknown.
+    #: When it was sent, in nanoseconds.
     call_ns: int
+    #: When it was answered, in nanoseconds; None if the outcome is unknown.
     return_ns: int | None
     #: "ok" (acknowledged), "fail" (certainly not applied) or "info" (it may have been applied).
     status: str

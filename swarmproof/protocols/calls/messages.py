@@ -34,14 +34,15 @@ class Reply(NamedTuple):
 
 @dataclass(slots=True)
 class ErrorReply:
-    """A reply that reports an error. Its request fails, and a ledger's write is indeterminate.
+    """A reply that reports an error. Its request fails, and a ledger's write is indeterminate."""
 
-    `code` is a number or a word, for `allow_errors=` and a ledger's `refused=`. `payload` holds any details.
-    """
-
+    #: The id of the request, as in `Reply`.
     request_id: Any
+    #: The server's description of the error.
     message: str
+    #: A number or a word, for `allow_errors=` and a ledger's `refused=`.
     code: int | str | None = None
+    #: Any details of the error.
     payload: Any = None
 
 
@@ -57,6 +58,7 @@ class Push:
     request_id: ClassVar[Any] = NO_REQUEST
 
     name: str
+    #: The content, which `on_push` and `client.pushes` receive.
     payload: Any = None
     _: KW_ONLY
     #: The subscription that it belongs to, if the protocol has ids for those.

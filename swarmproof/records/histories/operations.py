@@ -70,8 +70,10 @@ class Operation:
     """
 
     id: int
+    #: The number of the client that sent the operation.
     client: int
     op: str
+    #: The key that it read or wrote.
     key: str
     value: str | bytes | None = None
     expect: str | bytes | None = None

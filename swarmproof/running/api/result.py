@@ -15,7 +15,9 @@ class CheckResult:
     dict with a `sentence` and the `operations` that prove a violation.
     """
 
+    #: Its key in `RunResult.checks`.
     name: str
+    #: The result of this check alone. "missed" is for thresholds.
     verdict: Literal["valid", "invalid", "unknown", "missed", "not applicable", "not claimed"]
     reason: str
     evidence: dict[str, Any] = field(default_factory=dict, repr=False)
@@ -24,10 +26,13 @@ class CheckResult:
 
 @dataclass(frozen=True)
 class AnswerResult:
-    """The answer to one of the five questions. `text` is its line on the console, which follows `label` there."""
+    """The answer to one of the five questions of a verdict."""
 
+    #: The answer. The object is true if this is "yes".
     value: Literal["yes", "no", "unknown", "not asked"]
+    #: The word that the console shows before `text`.
     label: str
+    #: The explanation, in one line.
     text: str
 
     def __bool__(self) -> bool:
@@ -39,14 +44,23 @@ class AnswerResult:
 class Percentiles:
     """Response times in milliseconds. Without a measurement they are NaN, which satisfies no limit."""
 
+    #: The shortest response time.
     min_ms: float
+    #: The arithmetic mean.
     mean_ms: float
+    #: The median.
     p50_ms: float
+    #: The 90th percentile.
     p90_ms: float
+    #: The 95th percentile.
     p95_ms: float
+    #: The 99th percentile.
     p99_ms: float
+    #: The 99.9th percentile.
     p999_ms: float
+    #: The 99.99th percentile.
     p9999_ms: float
+    #: The longest response time.
     max_ms: float
 
 
@@ -61,6 +75,7 @@ class RequestStats:
     failed: int
     unknown: int
     rate: float
+    #: The response times of these requests.
     percentiles: Percentiles
 
 
@@ -71,19 +86,33 @@ class MetricStats:
     `count` and the figures cover a group's completed blocks only. Without any, the figures are NaN.
     """
 
+    #: The unit of the figures.
     unit: str
+    #: The number of values.
     count: int
+    #: A group's blocks that failed.
     failed: int
+    #: A group's blocks that were interrupted when the load ended or ramped down.
     unfinished: int
+    #: The smallest value.
     min: float
+    #: The arithmetic mean.
     mean: float
+    #: The 1st percentile.
     p1: float
+    #: The 5th percentile.
     p5: float
+    #: The 10th percentile.
     p10: float
+    #: The median.
     p50: float
+    #: The 90th percentile.
     p90: float
+    #: The 95th percentile.
     p95: float
+    #: The 99th percentile.
     p99: float
+    #: The largest value.
     max: float
 
 
@@ -91,25 +120,41 @@ class MetricStats:
 class Outage:
     """What one fault cost the clients: the main columns of outages.csv. None means not measured."""
 
+    #: The kind of fault, such as "kill".
     kind: str
+    #: The nodes that the fault selected.
     chosen: str = ""
+    #: When the fault began, in seconds into the run.
     elapsed_s: float | None = None
+    #: The time until the first error or silence.
     detection_s: float | None = None
+    #: The time until a new leader was seen.
     new_leader_s: float | None = None
+    #: The time until a write was acknowledged.
     first_ack_s: float | None = None
+    #: The upper bound of the recovery time.
     recovery_s: float | None = None
+    #: The time until there were no errors and p99 was within twice its earlier value.
     back_to_baseline_s: float | None = None
+    #: The longest time for which one client had no success.
     worst_client_gap_s: float | None = None
+    #: The time until the fault was healed.
     healed_after_s: float | None = None
+    #: The number of failed requests.
     failed: int | None = None
+    #: The number of requests whose outcome is unknown.
     unknown: int | None = None
+    #: The number of requests that took over 100 ms.
     delayed: int | None = None
+    #: The number of request names that did not recover.
     not_recovered: int | None = None
+    #: "history" if the figures other than outage and recovery are exact, or "seconds" if they are rounded.
     source: str = ""
     #: The most that an outage lasted; 0 without one. None also if it had not ended: see `not_recovered`.
     outage_s: float | None = None
-    #: The lower bounds of `outage_s` and `recovery_s`: for so long requests failed or waited.
+    #: The lower bound of `outage_s`: requests failed or waited for this long.
     outage_at_least_s: float | None = None
+    #: The lower bound of `recovery_s`.
     recovery_at_least_s: float | None = None
 
 
@@ -117,27 +162,45 @@ class Outage:
 class LedgerResult:
     """The counts of one ledger, in writes. None means that the reader could not establish the count."""
 
+    #: The verdict of this ledger alone.
     verdict: Literal["valid", "invalid", "unknown"]
+    #: One sentence that explains the verdict.
     reason: str
+    #: Writes that the application confirmed.
     acknowledged: int
+    #: Writes that the application rejected, so they must not exist.
     refused: int
+    #: Writes whose outcome is unknown.
     indeterminate: int
+    #: Attempts after the first of a write.
     retries: int
+    #: Writes that the final read found.
     found: int | None
+    #: Acknowledged writes that are missing.
     lost: int | None
+    #: Writes that exist more than once.
     duplicated: int | None
+    #: Refused writes that exist nevertheless.
     refused_present: int | None
-    #: The earliest 1,000 of each.
+    #: The refs of the earliest 1,000 lost writes.
     lost_refs: tuple[str, ...] = field(default=(), repr=False)
+    #: The refs of the earliest 1,000 duplicated writes.
     duplicated_refs: tuple[str, ...] = field(default=(), repr=False)
+    #: The refs of the earliest 1,000 refused writes that exist.
     refused_present_refs: tuple[str, ...] = field(default=(), repr=False)
-    #: The acknowledged changes and deletions. The other counts are None for a ledger without values or deletions.
+    #: Acknowledged edits.
     changes: int = 0
+    #: Acknowledged deletions.
     deletions: int = 0
+    #: Acknowledged edits that are missing. This and the next four are None without values or deletions.
     lost_edits: int | None = None
+    #: Entries that exist after an acknowledged deletion.
     came_back: int | None = None
+    #: Entries with a value that was not written to them.
     wrong_contents: int | None = None
+    #: Refused edits that took effect nevertheless.
     refused_edits: int | None = None
+    #: Reads that missed an edit which was acknowledged before they began.
     stale_reads: int | None = None
     #: The writes that arrived after `within`, at least. `lost` includes them.
     late: int = 0
@@ -147,10 +210,15 @@ class LedgerResult:
 class ServiceStats:
     """One service with its child processes during the load. 100 percent is one core; NaN means not measured."""
 
+    #: The average CPU usage.
     mean_cpu_percent: float
+    #: The highest sampled CPU usage.
     peak_cpu_percent: float
+    #: The highest sampled memory usage.
     peak_memory_mib: float
+    #: How often the service was restarted.
     restarts: int
+    #: The largest number of processes.
     peak_processes: int = 0
 
 
@@ -158,25 +226,38 @@ class ServiceStats:
 class RunResult:
     """What `run_plan` returns. It is true if the run passed, so `assert run_plan(...)` works.
 
-    `verdict` covers correctness only. `exit_code`, `headline` and `ok` also cover thresholds and harness errors, and
-    `reason` explains the headline. `checks`, `requests`, `services` and `ledgers` are keyed by name. `operations` is
-    the size of the checked history, `report` the path of report.html, and `output` what the run printed.
+    `verdict` covers correctness only. `exit_code`, `headline` and `ok` also cover thresholds and harness errors.
     """
 
+    #: Whether the system behaved correctly.
     verdict: Literal["valid", "invalid", "unknown"]
+    #: The exit code of `swarmproof run`.
     exit_code: int
+    #: The result as the console announces it.
     headline: str
+    #: The reasons of all deciding checks.
     reason: str
+    #: A `CheckResult` for each check.
     checks: dict[str, CheckResult]
+    #: What the verdict does not cover, in one phrase each.
     not_checked: tuple[str, ...]
+    #: The number of operations in the checked history.
     operations: int
+    #: The `RequestStats` of all requests together.
     total: RequestStats
+    #: The `RequestStats` of each request name.
     requests: dict[str, RequestStats]
+    #: An `Outage` for each fault that took effect.
     outages: tuple[Outage, ...]
+    #: The absolute path of the run directory.
     directory: Path
+    #: The absolute path of report.html, if there is one.
     report: Path | None
+    #: The end of the console output, including warnings.
     output: str = ""
+    #: The `ServiceStats` of each node, by name.
     services: dict[str, ServiceStats] = field(default_factory=dict)
+    #: A `LedgerResult` for each ledger and resource, by name.
     ledgers: dict[str, LedgerResult] = field(default_factory=dict)
     #: The abnormal things that the run saw, each with the keys that it has in verdict.json.
     observations: tuple[dict[str, Any], ...] = ()

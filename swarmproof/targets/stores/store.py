@@ -51,13 +51,17 @@ class Node(NamedTuple):
 
     #: Its position in the URL, from 1; 0 when the supervisor probes it.
     number: int
+    #: The server's name or address.
     host: str
+    #: Its port for clients.
     port: int
     #: The timeout to set on the connection and its requests. None: wait without a limit.
     timeout_s: float | None = None
-    #: The URL's login and path, or "".
+    #: The user name in the URL, or "".
     user: str = ""
+    #: The password in the URL, or "".
     password: str = ""
+    #: The path of the URL, or "".
     database: str = ""
     #: The TLS settings; None if neither the URL nor --tls-ca asks for TLS.
     tls: Tls | None = None

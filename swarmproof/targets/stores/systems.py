@@ -60,11 +60,13 @@ class Scheme:
     store: str
     #: The port of a node whose URL has none.
     port: int | None = None
-    #: The client library's module, and its name for pip if that differs.
+    #: The module of the client library.
     library: str = ""
+    #: The library's name for pip, if that differs.
     package: str = ""
-    #: Regular expressions for other spellings, without and with TLS.
+    #: A regular expression for other spellings of the scheme.
     aliases: str = ""
+    #: A regular expression for the spellings that select TLS.
     tls_aliases: str = ""
     #: The default port with TLS, if it differs.
     tls_port: int | None = None

@@ -47,6 +47,7 @@ class Pages:
     the member at that dotted path of the previous page.
     """
 
+    #: The name of the query parameter.
     parameter: str
     _: KW_ONLY
     first: int = 1

@@ -46,6 +46,9 @@ class Resource:
     `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive" or
     "archived=True", and `harmless` those that do not. By default, swarmproof observes what they do.
 
+    `read` and `delete` replace GET and DELETE on `path`; with `delete=False`, swarmproof sends no DELETE.
+    `races=False` skips the races. `name` is the name in the result, by default the last word of `path`.
+
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
 

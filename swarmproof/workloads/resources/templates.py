@@ -33,6 +33,7 @@ class Text:
 class Placeholder:
     """In an `Endpoint`, the value of that placeholder of the resource's paths, such as the object's id."""
 
+    #: The name between the braces in the path.
     name: str
 
 
