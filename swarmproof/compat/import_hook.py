@@ -25,6 +25,11 @@ else:
     ModuleType = type(sys)
 
 PACKAGES = frozenset({"users", "servers", "locustfiles", "protocols", "records", "plans"})
+#: Public paths whose code has moved. They are real modules, so the hook resolves only the other names below them.
+PUBLIC_PATHS = frozenset(
+    f"swarmproof.{name}"
+    for name in ("fleet", "fleet.extension", "fleet.locust_with_records", "redaction", "stores", "stores.store")
+)
 #: The hook imports these while it is looking for another module.
 _PARTS_OF_THE_HOOK = ("swarmproof.compat.moved_modules", "swarmproof.compat.aliases", "swarmproof.compat.aliases.table")
 
@@ -165,6 +170,8 @@ def _alias_spec(name: str) -> ModuleSpec | None:
 
 
 def _spec_in_swarmproof(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
+    if name in PUBLIC_PATHS:
+        return None
     is_old = new_name(name) is not None and (_moved(name) is not None or PathFinder.find_spec(name, path) is None)
     spec = (_alias_spec(name) if is_old else None) or _spec_with_aliases(name, path)
     # `from users import models` asks for `swarmproof.users.models`.

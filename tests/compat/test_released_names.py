@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.compat.import_hook import PUBLIC_PATHS
 from swarmproof.compat.moved_modules import MOVED
 from tests.support.processes import ROOT
 
@@ -28,7 +29,7 @@ def test_only_a_name_that_never_existed_is_missing() -> None:
 
 def test_no_module_takes_the_old_name_of_another() -> None:
     """The hook would hide it."""
-    places = [ROOT / name.replace(".", "/") for name in MOVED if name.startswith("swarmproof.")]
+    places = [ROOT / name.replace(".", "/") for name in MOVED.keys() - PUBLIC_PATHS if name.startswith("swarmproof.")]
     assert [place for place in places if place.with_suffix(".py").exists() or (place / "__init__.py").exists()] == []
 
 

@@ -113,9 +113,7 @@ def test_every_module_and_constant_exists(path: Path) -> None:
     for dotted in re.findall(rf"`((?:{ROOMS})(?:\.\w+)+)[`(]", text):
         *parts, last = dotted.split(".")
         source = ROOT.joinpath(*parts).with_suffix(".py")
-        source = source if source.exists() else source.with_suffix(".pyi")  # a documented path that has moved
         source = source if source.exists() else ROOT.joinpath(*parts, "__init__.py")
-        source = source if source.exists() else source.with_suffix(".pyi")
         if not ROOT.joinpath(*parts, last).with_suffix(".py").exists() and not ROOT.joinpath(*parts, last).is_dir():
             named = source.exists() and re.search(rf"\b{last}\b", source.read_text(encoding="utf-8"))
             if not named and last not in ("NAME", "toml", "py") and dotted != "swarmproof.runs":  # a queue

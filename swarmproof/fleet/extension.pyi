@@ -1,2 +1,0 @@
-# A documented path, for editors and type checkers. At run time, `swarmproof.compat` resolves it.
-from swarmproof.load.fleet.extension import *  # noqa: F403

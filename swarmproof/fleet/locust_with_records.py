@@ -1,0 +1,11 @@
+"""The public path of `swarmproof.load.fleet.locust_with_records`."""
+
+import sys
+
+from swarmproof.load.fleet import locust_with_records as _implementation
+from swarmproof.load.fleet.locust_with_records import *  # noqa: F403  (for editors and type checkers)
+
+if __name__ == "__main__":
+    _implementation.main()
+else:
+    sys.modules[__name__] = _implementation  # both paths give the same module

@@ -1,1 +1,0 @@
-# A documented path, for editors and type checkers. At run time, `swarmproof.compat` resolves it.
