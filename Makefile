@@ -3,6 +3,8 @@ PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
+# The generator of the site has a separate environment, so that no other target installs it.
+DOCS_VENV := build/docs-venv
 
 # Python runs with its defaults. Its settings can hide bugs, and without cached bytecode every process would compile the package again.
 unexport $(filter PYTHON%,$(.VARIABLES))
@@ -16,7 +18,7 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy
 
-.PHONY: setup demo shop quick test test-further test-extended test-root test-truth release-check zoo lint format soak clean help
+.PHONY: setup demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 
 help:
 	@echo "make demo           load all protocols, kill the Raft leader twice, and print a verdict"
@@ -24,6 +26,7 @@ help:
 	@echo "make quick          run the fast offline tests"
 	@echo "make test           run the main suite (5 minutes); TESTS=tests/judge selects some"
 	@echo "make lint           check style, types and imports; make format corrects the style"
+	@echo "make docs           build the manual as a site, with search and the API reference"
 	@echo ".ci/run             as root, run what every change must pass"
 	@echo "make release-check  as root, run every test on HEAD (hours; it resumes)"
 	@echo "make soak           run a long trial; TRIAL selects one of:"
@@ -82,6 +85,18 @@ test-root: setup
 # These only compute, so the cases of one file can be spread over both cores.
 test-truth: setup
 	@$(BIN)/python -m pytest -q -n 2 --dist=worksteal --job truth $$(grep -rl --include='test_*.py' 'mark\.truth' tests | sort)
+
+test-site: docs
+	@$(BIN)/python -m pytest -q --job site $$(grep -rl --include='test_*.py' 'mark\.site' tests | sort)
+
+docs: setup $(DOCS_VENV)/.installed
+	@$(BIN)/python -m scripts.site $(DOCS_VENV)/bin/zensical
+
+$(DOCS_VENV)/.installed: requirements-docs.lock $(STAMP)
+	@echo "installing the generator of the site into $(DOCS_VENV) ..."
+	@$(BIN)/python -m venv --clear --without-pip $(DOCS_VENV)
+	@$(BIN)/python -m pip --python $(DOCS_VENV)/bin/python install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r $<
+	@touch $@
 
 release-check:
 	@$(PYTHON) scripts/release_check.py $(ONLY)

@@ -11,13 +11,13 @@ from tests.support import features
 MAIN = "main"
 #: The jobs that each of the three levels adds to the one before: `make test`, .ci/run and the release check.
 SUITE = (MAIN,)
-LANDING = ("truth", "root", "further")
+LANDING = ("truth", "site", "root", "further")
 RELEASE = ("kubernetes", "containers", "soak", "stores", "extended")
 #: A marker takes a test into the job of its name. The first of these that a test has decides.
 MARKERS = (*RELEASE, *LANDING)
 JOBS = (*SUITE, *MARKERS)
 #: These jobs collect only the files in which `grep -E` finds the pattern, because collecting all takes long.
-FILE_PATTERNS = {job: rf"mark\.{job}" for job in ("kubernetes", "containers", "soak", "stores", "truth")}
+FILE_PATTERNS = {job: rf"mark\.{job}" for job in ("kubernetes", "containers", "soak", "stores", "truth", "site")}
 FILE_PATTERNS["root"] = r"mark\.root|also_as_root"
 
 #: For a test of code that takes another path as root: CI runs the main suite as an ordinary user.

@@ -124,6 +124,9 @@ class FastHttpSession(SessionState):
             context         values to add to the context of Locust's request event
             expect          a status, a set of them, JSON fields by path, a function of the response, or a tuple
 
+        `headers` are added to the session's. With `allow_redirects=False`, a redirect is returned instead of followed.
+        `max_redirects` and `max_retries` override the user's attributes for this request.
+
         A failure is recorded and stored in `response.error`, not raised. Without a response, `status_code` is 0. A
         status of 400 or above fails unless it is expected. A mismatch with `expect` also makes the run invalid, except
         for 429, 500, 502, 503 and 504. Raises TypeError for unsupported arguments, such as `timeout`.

@@ -39,19 +39,25 @@ class Ledger:
         with orders.write() as ref:  # in a task
             self.client.post("/orders", json={"ref": ref})
 
-    Pass one reader. `read(client)` returns or yields the refs or ids that exist. `lookup(client, key)` returns the ref
-    stored under an id or ref, None if there is none, or the number of matches. To check values too, pass
-    `entries(client)`, which gives pairs of a ref or id and its value, or `entry(client, key)`, which returns one value
-    or None. `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
-    `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
-    `client.channel` takes generated stubs. With TCP or WebSocket users, `client` has the methods of their client,
-    on a connection of its own after `on_connect`; `user` selects one of several classes. `complete=True` declares that
-    the reader returns all rows, so that a short list is never taken for one page. `harmless` lists requests outside the
-    blocks, such as "POST /orders/{id}/pay", that neither delete nor change an entry.
+    `name` identifies the ledger in the result. Pass one reader:
 
-    `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta. `follows`
-    requires one entry for each entry found in another ledger. `acknowledged` and `refused` list HTTP statuses,
-    `grpc.StatusCode`s or RPC error codes that mean that the write was, or certainly was not, applied.
+    - `read(client)` returns or yields the refs or ids that exist.
+    - `lookup(client, key)` returns the ref stored under an id or ref, None if there is none, or the number of matches.
+    - To check values too, pass `entries(client)`, which gives pairs of a ref or id and its value, or
+      `entry(client, key)`, which returns one value or None.
+    - `listen(client)` runs throughout the test and yields each ref or id that arrives, as in a notification.
+
+    `client` is a requests session for the users' host, or for `host`; `login(client)` runs first. For a gRPC host,
+    `client.channel` takes generated stubs. With TCP or WebSocket users, `client` has the methods of their client, on a
+    connection of its own after `on_connect`; `user` selects one of several classes. The other arguments are:
+
+    - `complete=True` declares that the reader returns all rows, so that a short list is never taken for one page.
+    - `harmless` lists requests outside the blocks, such as "POST /orders/{id}/pay", that neither delete nor change an
+      entry.
+    - `within` is the time allowed for asynchronous work: seconds, a text such as "30s", or a timedelta.
+    - `follows` requires one entry for each entry found in another ledger.
+    - `acknowledged` and `refused` list HTTP statuses, `grpc.StatusCode`s or RPC error codes that mean that the write
+      was, or certainly was not, applied.
 
     Declare each ledger once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """

@@ -29,25 +29,27 @@ class Resource:
         note = self.client.post("/notes", json={"title": notes.text()}).json()  # in a task
         self.client.patch(f"/notes/{note['id']}", json={"body": notes.text()})
 
-    `path` is that of one object. `fields` are the members to check, as dotted paths in a request or as `Field`s, and
-    `unchecked` maps others to the reason that the result gives. `id` is the dotted path of the id in the response to a
-    create, "header:Location", "sent:name" or "list:id"; for several placeholders, a list or dict of them. With
-    `create="PUT /notes/{id}"` the client chooses it. Each request can also be given as an `Endpoint`.
-    `unsent` maps methods that the script does not send to an object, such as "PUT", to the reason.
-    `ignored` names fields whose edits are known to succeed without effect, which the verdict then mentions.
-    `upserts=False` says that no create of the script returns an existing object, so that a repeated id shows a loss.
+    - `path` is that of one object, and `create` is the request that makes one. Each request can be an `Endpoint`.
+    - `fields` are the members to check, as dotted paths in a request or as `Field`s, and `unchecked` maps others to the
+      reason that the result gives.
+    - `id` is the dotted path of the id in the response to a create, "header:Location", "sent:name" or "list:id"; for
+      several placeholders, a list or dict of them. With `create="PUT /notes/{id}"` the client chooses it.
+    - `unsent` maps methods that the script does not send to an object, such as "PUT", to the reason.
+    - `ignored` names fields whose edits are known to succeed without effect, which the verdict then mentions.
+    - `upserts=False` says that no create of the script returns an existing object, so that a repeated id shows a loss.
 
     swarmproof creates objects of its own, to prove what it relies on and for the races. `example()` returns a body for
     one, `scope(client)` a dict of the create path's placeholders, and `login(client)` logs in; `example` may take the
-    scope. They and `update` ("PATCH" or "PUT") are learned by default. `list`, a path or a function of (client) that
-    yields objects, adds a search for duplicates. `host`, `within` and `refused` are as for `Ledger`.
+    scope. They and `update` ("PATCH" or "PUT") are learned by default. The other arguments are:
 
-    `parent` maps each member that names a parent, whose deletion removes the object, to its path or `Resource`.
-    `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive" or
-    "archived=True", and `harmless` those that do not. By default, swarmproof observes what they do.
-
-    `read` and `delete` replace GET and DELETE on `path`; with `delete=False`, swarmproof sends no DELETE.
-    `races=False` skips the races. `name` is the name in the result, by default the last word of `path`.
+    - `list`, a path or a function of (client) that yields objects, adds a search for duplicates.
+    - `host`, `within` and `refused` are as for `Ledger`.
+    - `parent` maps each member that names a parent, whose deletion removes the object, to its path or `Resource`.
+    - `removed_by` lists further requests and members of edits that remove objects, such as "POST /notes/{id}/archive"
+      or "archived=True", and `harmless` those that do not. By default, swarmproof observes what they do.
+    - `read` and `delete` replace GET and DELETE on `path`; with `delete=False`, swarmproof sends no DELETE.
+    - `races=False` skips the races.
+    - `name` is the name in the result, by default the last word of `path`.
 
     Declare each resource once, at the top level of a module. Raises TypeError or ValueError for invalid arguments.
     """
