@@ -2,8 +2,10 @@
 
 import copy
 import functools
+import re
 import time
-from http.cookiejar import CookieJar, escape_path  # type: ignore[attr-defined]
+import urllib.request
+from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy, escape_path  # type: ignore[attr-defined]
 from typing import Any, Final
 
 from requests import PreparedRequest, Request, Response
@@ -11,8 +13,10 @@ from requests.cookies import MockRequest, RequestsCookieJar, cookiejar_from_dict
 
 from swarmproof.load.locust_adapter.patches import add_lazy_attribute
 
-#: Pairs of an origin and a cookie's domain.
+#: Pairs of an origin and a cookie's domain or attributes.
 _MAX_CACHED: Final = 1024
+_DEFAULT_POLICY: Final = vars(DefaultCookiePolicy())
+_MAX_AGE: Final = re.compile(r";\s*max-age\s*=", re.IGNORECASE).search
 
 
 def add_lazy_attributes() -> None:
@@ -83,18 +87,52 @@ def _jar_of_request(request: Any) -> RequestsCookieJar:
 class _Reply:
     """The part of urllib's response that a jar reads."""
 
-    def __init__(self, response: Any) -> None:
-        self._head = response.received_head
+    def __init__(self, set_cookie: list[str], set_cookie2: list[str]) -> None:
+        self.get_all = {"Set-Cookie": set_cookie, "Set-Cookie2": set_cookie2}.get
 
     def info(self) -> "_Reply":
         return self
 
-    def get_all(self, name: str, default: Any) -> Any:
-        return self._head.values(name.lower()) or default
 
-
-def store_cookies(jar: Any, response: Any) -> Any:
-    """Put the cookies that a response sets into `jar`, and return that."""
-    if response.received_head.sets_cookies or "set-cookie2" in response.headers._store:
-        jar.extract_cookies(_Reply(response), MockRequest(response.request))
+def store_cookies(jar: Any, response: Any, origin: str = "") -> Any:
+    """Put the cookies that a response sets into `jar`, and return that. It is faster with the request's `origin`."""
+    head, has_version_2 = response.received_head, "set-cookie2" in response.headers._store
+    if head.sets_cookies or has_version_2:
+        lines = head.values("set-cookie")
+        is_usual = origin and not has_version_2 and "host" not in response.request.headers._store and _is_default(jar)
+        if is_usual and all(cookies := [_from_template(line, origin) for line in lines]):
+            for cookie in cookies:
+                jar.set_cookie(cookie)
+        else:
+            jar.extract_cookies(_Reply(lines, head.values("set-cookie2")), MockRequest(response.request))
     return jar
+
+
+def _is_default(jar: Any) -> bool:
+    policy = jar.get_policy() if type(jar) is RequestsCookieJar else None
+    return type(policy) is DefaultCookiePolicy and vars(policy).items() >= _DEFAULT_POLICY.items()
+
+
+def _from_template(line: str, origin: str) -> Cookie | None:
+    """A server that renews a cookie usually changes only its value. Return None if the jar has to read the line."""
+    pair, _, attributes = line.partition(";")
+    name, equals, value = pair.partition("=")
+    if not equals or not (template := _template(f"{name}=;{attributes}", origin)):
+        return None
+    fields, lifetime_s = template
+    now_s, cookie = int(time.time()), object.__new__(Cookie)
+    cookie.__dict__ = fields | {"value": value.strip(), "_rest": fields["_rest"].copy()}
+    if lifetime_s:
+        cookie.expires = now_s + lifetime_s
+    return None if cookie.is_expired(now_s) else cookie
+
+
+@functools.lru_cache(_MAX_CACHED)
+def _template(line: str, origin: str) -> tuple[dict[str, Any], int] | None:
+    """Return the fields and Max-Age of the cookie that a jar stores, unless that depends on the request's path."""
+    jar: Any = CookieJar()
+    jar.extract_cookies(_Reply([line], []), urllib.request.Request(origin))
+    for cookie in jar:
+        if cookie.path_specified and cookie.version == 0:
+            return vars(cookie), cookie.expires - vars(jar)["_now"] if _MAX_AGE(line) else 0
+    return None

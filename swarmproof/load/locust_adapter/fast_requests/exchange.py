@@ -1,7 +1,10 @@
 """One request and its reply on an open connection. This is the only place where the fast path sends anything."""
 
 import functools
+import io
 import re
+import socket
+import sys
 import time
 from typing import Any, Final
 
@@ -17,6 +20,8 @@ from swarmproof.records.tracking.call_outcomes import CallOutcome, peer_of
 
 #: Each read allocates this much. It is below the size from which malloc maps new pages.
 _READ_BYTES: Final = 65_536
+#: Memory that a Content-Length may reserve before the body arrives. The libraries read longer bodies.
+_MAX_RESERVED_BYTES: Final = 64 << 20
 #: http.client refuses a head with more lines.
 _MAX_HEAD_LINES: Final = 101
 _MAX_CACHED_ORIGINS: Final = 1024
@@ -59,6 +64,24 @@ def _host_line(origin: str) -> str:
     return f"Host: {str(url.host).rstrip('.')}{port}\r\n"
 
 
+def _write(sock: Any, data: bytes) -> None:
+    """gevent's `sendall` costs a further system call, and an idle socket usually takes a small request at once."""
+    sent = sock.send(data) if len(data) <= _READ_BYTES else 0
+    if sent < len(data):
+        sock.sendall(data[sent:])
+
+
+def _wake_for_batch(sock: Any, missing_bytes: int) -> int:
+    """Let the kernel collect a part of a body before it wakes us. Return after how many bytes to call this again.
+
+    Until then, more than that part is still to come, even if OpenSSL holds a record of 16 KiB. The end of the body
+    is therefore read as soon as it arrives.
+    """
+    is_near_end = missing_bytes <= 2 * _READ_BYTES
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1 if is_near_end else missing_bytes // 4)
+    return missing_bytes if is_near_end else missing_bytes // 2
+
+
 class Exchange:
     """It keeps all that happened on the socket, so that the libraries can continue from any point."""
 
@@ -76,7 +99,7 @@ class Exchange:
     def __init__(self, request: Any, target: str, pool: Any, connection: Any) -> None:
         self.request, self.target, self.pool, self.connection = request, target, pool, connection
         #: The result of each read; b"" is the end of the stream.
-        self.received: list[bytes] = []
+        self.received: list[Piece] = []
 
     def run(self, head: bytes, body: bytes, send_timeout_s: float | None, read_timeout_s: float | None) -> None:
         """Send and receive. An exception is stored in `error`, also one that stops the user."""
@@ -113,11 +136,11 @@ class Exchange:
     def _send(self, sock: Any, head: bytes, body: bytes) -> None:
         self.pool._validate_conn(self.connection)  # it warns of an unverified certificate
         if not LISTENERS or (log := log_for(self.request.method)) is None:
-            sock.sendall(head + body)
+            _write(sock, head + body)
             return
         call = log.begin_http(self.request.method, self.target, head.decode(), body=body)
         self.attempt = log, call
-        log.covering(sock.sendall, head + body)
+        log.covering(_write, sock, head + body)
         call.peer = peer_of(sock)
 
     def _read_body(self, sock: Any, head: Head, data: bytes) -> bytes | None:
@@ -125,12 +148,29 @@ class Exchange:
         if size == CHUNKED:
             return only_chunk(data, head.end) or self._read_chunks(sock, data[head.end :])
         first = data[head.end :]
-        if not (missing := size - len(first)):
+        if len(first) == size:
             return first
-        while missing > 0 and data:
-            self.received.append(data := sock.recv(_READ_BYTES))
-            missing -= len(data)
-        return None if missing else b"".join((first, *self.received[1:]))
+        return self._read_rest(sock, first, size) if len(first) < size <= _MAX_RESERVED_BYTES else None
+
+    def _read_rest(self, sock: Any, first: bytes, size: int) -> bytes | None:
+        """Read into one buffer, whose value is taken without a copy."""
+        buffer, is_tls = io.BytesIO(bytes(size)), self.pool.scheme == "https"
+        at = buffer.write(first)
+        # With a timeout, every byte that arrives must restart the timer.
+        batch_end = at if size > 2 * _READ_BYTES and sock.timeout is None and sys.platform == "linux" else size + 1
+        try:
+            with buffer.getbuffer() as view:
+                while at < size and (count := sock.read(size - at, view[at:]) if is_tls else sock.recv_into(view[at:])):
+                    at += count
+                    if at >= batch_end:
+                        batch_end = at + _wake_for_batch(sock, size - at)
+        finally:
+            body = buffer.getvalue()
+            if at > len(first):
+                self.received.append(memoryview(body)[len(first) : at])
+        if at < size:
+            self.received.append(b"")
+        return body if at == size else None
 
     def _read_chunks(self, sock: Any, data: bytes) -> bytes | None:
         chunks = ChunkedBody()

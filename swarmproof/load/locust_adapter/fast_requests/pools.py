@@ -2,6 +2,7 @@
 
 import queue
 import select
+from http.client import HTTPResponse
 from typing import Any, Final
 
 import gevent.monkey
@@ -44,10 +45,15 @@ def take_connection(pool: Any) -> Any:
         connection = pool.pool.get(False)
     except (AttributeError, queue.Empty):  # the pool is closed, or all its connections are in use
         return None
-    if type(connection) in (HTTPConnection, HTTPSConnection) and not connection.debuglevel and _is_idle(connection):
+    if type(connection) in (HTTPConnection, HTTPSConnection) and _is_default(connection) and _is_idle(connection):
         return connection
     pool._put_conn(connection)
     return None
+
+
+def _is_default(connection: Any) -> bool:
+    """Scripts change these attributes of http.client's class."""
+    return not connection.debuglevel and connection._http_vsn == 11 and connection.response_class is HTTPResponse
 
 
 def _is_idle(connection: Any) -> bool:

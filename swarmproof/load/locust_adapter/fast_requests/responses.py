@@ -30,6 +30,8 @@ def build_response(exchange: Exchange, adapter: Any) -> Any:
     head, body = exchange.head, exchange.body
     if head is None or body is None or head.status in REDIRECTS:
         return None
+    if (b" \r" in head.raw or b"\t\r" in head.raw) and any(value.endswith((" ", "\t")) for _, value in head.fields):
+        return None  # only some versions of urllib3 strip such a value
     headers: Any = object.__new__(CaseInsensitiveDict)
     fields = headers._store = _by_name(head.fields)
     if head.size != CHUNKED and "transfer-encoding" in fields:  # urllib3 expects chunks even after a 204

@@ -112,6 +112,6 @@ def _request(session: Any, method: str, url: str, named: dict[str, Any], report:
         if (response := responses.build_response(exchange, adapter)) is None:
             return finish_in_libraries(exchange, session, adapter, settings)
         exchange.release()
-        cookies.store_cookies(session.cookies, response)
+        cookies.store_cookies(session.cookies, response, origin)
         return response
     return session.send(request, **settings)

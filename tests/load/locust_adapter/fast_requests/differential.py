@@ -19,6 +19,7 @@ import traceback
 import warnings
 import zlib
 from collections import Counter
+from http.cookiejar import DefaultCookiePolicy
 from pathlib import Path
 from unittest import mock
 
@@ -165,6 +166,16 @@ def special_calls(server):
 
     with new_session(server) as session:
         yield after_ordinary(replace_pools)
+        for policy in (DefaultCookiePolicy(blocked_domains=["127.0.0.1"]), DefaultCookiePolicy()):
+            session.cookies.set_policy(policy)
+            for step, attribute in enumerate(2 * ["Max-Age=50"] + 2 * ["Expires=Thu, 01 Jan 1970 00:05:50 GMT"], 1):
+                reply = f"HTTP/1.1 204 OK\r\nSet-Cookie: id = {step} ; Path=/; {attribute}\r\n\r\n".encode()
+                with mock.patch("time.time", return_value=100.0 * step):
+                    described = after_ordinary(lambda _, reply=reply: Reply([reply]))
+                yield described
+        large = b"HTTP/1.1 200 OK\r\nContent-Length: 900000\r\n\r\n" + random.Random(0).randbytes(900_000)
+        for reply in (Reply([large]), Reply([large[:30_000]], "close")):
+            yield after_ordinary(lambda _, reply=reply: reply)
         for ending in ("reset", "close"):
             yield after_ordinary(lambda _, ending=ending: Reply([], ending))
         yield after_ordinary(lambda _: OK, verify=str(CERTIFICATES / "other-ca.pem"))
