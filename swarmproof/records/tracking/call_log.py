@@ -81,9 +81,9 @@ def _bytes_of(part: object) -> bytes:
     return bytes(part) if isinstance(part, (bytes, bytearray)) else b""
 
 
-def _publish(moment: Moment, call: CallOutcome) -> None:
-    if moment in LISTENERS and not call.only_reads:
-        for listener in LISTENERS[moment]:
+def _publish_end(call: CallOutcome) -> None:
+    if _ENDED in LISTENERS and not call.only_reads:
+        for listener in LISTENERS[_ENDED]:
             listener(call)
 
 
@@ -112,7 +112,9 @@ class CallLog:
         self.calls.append(call)
         if not self.in_block:
             del self.calls[:-_HOPS_SEARCHED]
-        _publish(_BEGUN, call)
+        if not call.only_reads:
+            for listener in LISTENERS.get(_BEGUN, ()):
+                listener(call)
         return call
 
     def begin_http(self, method: str, url: str, *headers: object, name: str = "", body: object = b"") -> CallOutcome:
@@ -155,7 +157,7 @@ class CallLog:
             call.delivery, call.ended_ns = delivery, monotonic_ns()
             if delivery is Delivery.NOT_SENT:
                 call.sent_ns = 0
-            _publish(_ENDED, call)
+            _publish_end(call)
 
     def end_http(self, call: CallOutcome, status: int, location: str = "") -> None:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
@@ -166,13 +168,13 @@ class CallLog:
         if not call.ended_ns:
             call.ended_ns = monotonic_ns()
             if _ENDED in LISTENERS:
-                _publish(_ENDED, call)
+                _publish_end(call)
 
     def add_outcome(self, call: CallOutcome) -> None:
         """Add a complete record. A client that learns more later changes the record."""
         body, call.request, call.is_reported = call.request, b"", True
         self.add_part(self.add(call), body, is_body=True)
-        _publish(_ENDED, call)
+        _publish_end(call)
 
     def since(self, earlier: CallOutcome | None) -> list[CallOutcome]:
         """Return the attempts that have begun since `earlier` was the last."""

@@ -77,7 +77,7 @@ class BlockAttempt:
     def failed(self) -> bool:
         """Whether it acknowledges nothing, whatever its status."""
         call = self.call
-        if call.has_failed_check:
+        if call.decision is not None and call.has_failed_check:
             return True
         if call.answer is REPLY:  # a streaming server sends its status before the work, but 201 means done
             return call.code != 201 and call.is_cut

@@ -54,7 +54,7 @@ class Scope(CallLog):
     def examine(self, call: CallOutcome, part: bytes | bytearray) -> None:
         attempt, blocks = self.by_call[call]
         for block in blocks:
-            for form in block.forms:
+            for form in () if block.ref in attempt.refs else block.forms:
                 if part.find(form) >= 0:  # `in` first tries to read it as an integer
                     attempt.refs.add(block.ref)
 

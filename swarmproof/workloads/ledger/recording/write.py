@@ -20,6 +20,7 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
 from swarmproof.records.tracking.call_outcomes import ANSWERED, GRPC, HTTP, REPLY, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.graphql import is_graphql
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
     BlockAttempt,
@@ -252,7 +253,7 @@ class Write:
             and call.delivery is ANSWERED
             and not (call.previous_hop or call.lacks_setup or call.code == 207)
             and (self._ref in attempt.refs if attempt.refs else self._id is not None or self.usual.evidence < 2)
-            and call.writes
+            and (call.writes if is_graphql(call.request) else not call.only_reads)
             and self._statuses.acknowledges(attempt)
             and observe_imported_clients() == self._unobserved
         )
