@@ -117,6 +117,7 @@ def plan(
     context: Annotated[
         str | None, typer.Option("--context", metavar="NAME", help="The Kubernetes context that the plan uses.")
     ] = None,
+    enable_helm: Annotated[bool, typer.Option("--enable-helm", help="Let Kustomize render `helmCharts`.")] = False,
 ) -> None:
     """Generate a plan for a locustfile that starts the server, kills it once, and checks its recovery.
 
@@ -128,7 +129,7 @@ def plan(
     from swarmproof.commands.new.kubernetes import plan as kubernetes
     from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, warning_for, write_plan
 
-    options = kubernetes.Options(manifests or (), values or (), context or "")
+    options = kubernetes.Options(manifests or (), values or (), context or "", enable_helm)
     if draft := kubernetes.draft(locustfile, options, output, has_server=bool(command or host)):
         _write_draft(draft.texts, output, draft.summary, draft.warnings)
         if not context:

@@ -11,6 +11,7 @@ from swarmproof.systems.kubernetes import preflight
 from swarmproof.systems.kubernetes.agent.container import DEFAULT_IMAGE
 from swarmproof.systems.kubernetes.agent.needs import callees_of
 from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, neighbours, rendering, requirements
+from swarmproof.systems.kubernetes.copying.destination import Destination
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests, remember_secrets, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
@@ -29,7 +30,15 @@ from swarmproof.targets.tables import Duration, PathText, TargetTableBase
 #: The tables of one namespace share a stack within each supervisor.
 _stacks: WeakValueDictionary[tuple[Definition, Guard], Stack] = WeakValueDictionary()
 _LISTED: Final = {**RESOURCES, "Service": "services", "Ingress": "ingresses"}
-_ONLY_WITH_MANIFESTS: Final = ("helm_values", "helm_release", "exclude", "external", "pull_with", *Choices._fields)
+_ONLY_WITH_MANIFESTS: Final = (
+    "helm_values",
+    "helm_release",
+    "enable_helm",
+    "exclude",
+    "external",
+    "pull_with",
+    *Choices._fields,
+)
 
 
 class KubernetesTable(TargetTableBase):
@@ -46,6 +55,8 @@ class KubernetesTable(TargetTableBase):
     """Values files for the charts in `manifests`. Later ones take precedence."""
     helm_release: str | None = Field(None, pattern=r"^[a-z0-9][-a-z0-9.]*$")
     """The release name with which those charts are rendered. Default: each chart's name."""
+    enable_helm: bool = False
+    """Lets Kustomize render `helmCharts`. It runs Helm, and downloads missing charts beside the kustomization."""
     namespace: str | None = Field(None, min_length=1)
     """An existing namespace, instead of `manifests`. Faults need its label `swarmproof/faults=allowed`."""
     ingress: str | None = None
@@ -105,7 +116,10 @@ class KubernetesTable(TargetTableBase):
             return
         try:
             cluster = Cluster(self.context, (folder / self.kubeconfig).absolute() if self.kubeconfig else None)
-            objects = _existing(cluster.namespace(self.namespace)) if self.namespace else self._read_manifests(folder)
+            if self.namespace:
+                objects = _existing(cluster.namespace(self.namespace))
+            else:
+                objects = self._read_manifests(folder, Destination(cluster))
             definition = Definition(cluster, self.namespace, objects, self.workloads)
             definition.public_hosts = [host.lower() for host in self.public_hosts]
             definition.real_hosts = self._names.real_hosts if self._names else ()
@@ -131,10 +145,11 @@ class KubernetesTable(TargetTableBase):
                 raise
             raise ValueError("the manifests are malformed; check them with `kubectl apply --dry-run=server`") from error
 
-    def _read_manifests(self, folder: Path) -> list[Object]:
-        helm = rendering.HelmOptions([folder / file for file in self.helm_values], self.helm_release)
-        objects = read_manifests(folder, self.manifests, helm)
+    def _read_manifests(self, folder: Path, destination: Destination) -> list[Object]:
+        helm = rendering.HelmOptions([folder / file for file in self.helm_values], self.helm_release, self.enable_helm)
+        objects = read_manifests(folder, self.manifests, helm, destination)
         self._source_warnings = list(rendering.bypassed_kustomizations([folder / path for path in self.manifests]))
+        self._source_warnings += destination.warnings
         known = {name for one in objects for name in (one["kind"], title(one))}
         if unknown := [name for name in self.exclude if name not in known]:
             raise ValueError(f"exclude: the manifests have no {unknown[0]}")

@@ -55,6 +55,7 @@ class Options(NamedTuple):
     manifests: Sequence[Path] = ()
     values: Sequence[Path] = ()
     context: str = ""
+    enable_helm: bool = False
 
 
 class Draft(NamedTuple):
@@ -124,7 +125,8 @@ def _choose(source: Path, found: Sequence[Application]) -> Application:
 def _draft(options: Options, locustfile: Path | None, output: Path) -> Draft:
     folder, sources = output.parent, list(map(str, options.manifests))
     script = locustfile or folder / plan.USUAL_LOCUSTFILE
-    objects = list(filter(hooks.is_installed, read_manifests(Path(), sources, rendering.HelmOptions(options.values))))
+    helm = rendering.HelmOptions(options.values, in_kustomize=options.enable_helm)
+    objects = list(filter(hooks.is_installed, read_manifests(Path(), sources, helm)))
     definition = _definition(objects)
     entries = rank_entries(definition, *schemes_in(script)[:1])
     if not entries:
@@ -177,6 +179,8 @@ def _target_keys(options: Options, excluded: Sequence[str], folder: Path) -> Ite
         beside = (file for chart in charts for file in sorted(chart.parent.glob("*values*.y*ml")))
         others = [file for file in beside if file.name != "values.yaml" and file not in options.values]
         yield from (f"# helm_values = [{paths([file])}]" for file in others[:_ALTERNATIVES_SHOWN])
+    if options.enable_helm:
+        yield "enable_helm = true"
     if excluded:
         yield f"exclude = [{', '.join(map(toml_text, excluded))}]  # they would act outside the namespace"
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.core.redaction import remember, remember_secret
 from swarmproof.core.redaction.known import remember_declared, sparing
+from swarmproof.systems.kubernetes.copying.destination import Destination
 from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
 from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE, HelmOptions, is_chart, recipes_in, render
 from swarmproof.targets.kubernetes_api import Object
@@ -17,14 +18,18 @@ _MAX_FILE_BYTES: Final = 16 * 1024 * 1024
 _MAX_REPLICAS: Final = 1000
 
 
-def read_manifests(folder: Path, paths: Sequence[str], helm: HelmOptions | None = None) -> list[Object]:
+def read_manifests(
+    folder: Path, paths: Sequence[str], helm: HelmOptions | None = None, destination: Destination | None = None
+) -> list[Object]:
     """The objects in the order of the files. Their secrets are hidden from now on. Errors: ValueError."""
     files, helm = dict.fromkeys(file for path in paths for file in _files(folder / path)), helm or HelmOptions()
-    if any(helm) and not any(map(is_chart, files)):
+    destination = destination or Destination()
+    if (helm.values or helm.release) and not any(map(is_chart, files)):
         raise ValueError(f"Helm's values and release name need a chart, and there is none in {', '.join(paths)}")
     objects: dict[tuple[str, str, str], Object] = {}
     for file in files:
-        for body in _objects_in(render(file, helm), f"the output of {file}") if recipes_in(file) else read_file(file):
+        rendered = render(file, helm, destination) if recipes_in(file) else None
+        for body in read_file(file) if rendered is None else _objects_in(rendered, f"the output of {file}"):
             if body["metadata"].get("namespace") == FRESH_NAMESPACE:
                 del body["metadata"]["namespace"]
             key = (body["kind"], body["metadata"]["name"], str(body["metadata"].get("namespace") or ""))

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact, remember
+from swarmproof.systems.kubernetes.copying.destination import Destination
 from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
 
 CHART: Final = "Chart.yaml"
@@ -28,10 +29,11 @@ _QUOTED: Final = re.compile(r"""(?<!\w)(['"`])(.*?)\1(?!\w)""")
 
 
 class HelmOptions(NamedTuple):
-    """`values`: files. `release`: None means the chart's name."""
+    """`values`: files. `release`: None means the chart's name. `in_kustomize`: Kustomize's `--enable-helm`."""
 
     values: Sequence[Path] = ()
     release: str | None = None
+    in_kustomize: bool = False
 
 
 def recipes_in(path: Path) -> list[Path]:
@@ -60,24 +62,23 @@ def bypassed_kustomizations(paths: Sequence[Path]) -> Iterator[str]:
                 yield f"{recipe} is not applied, because `manifests` names files beside it; name the folder to apply it"
 
 
-def render(recipe: Path, helm: HelmOptions) -> bytes:
-    """Return the manifests. It neither contacts a cluster nor changes a file. Errors: ValueError with the command."""
+def render(recipe: Path, helm: HelmOptions, destination: Destination) -> bytes:
+    """Return the manifests. The tools get no access to a cluster. Errors: ValueError with the command."""
     source = os.path.relpath((recipe if recipe.suffix == ".tgz" else recipe.parent).resolve())
     source = source if source.split(os.sep)[0] in (".", "..") else f"./{source}"  # not a repository or an option
     if is_chart(recipe):
         command = _helm_command(recipe, source, helm)
+        for_cluster = destination.helm_flags()
     else:
         command = ["kustomize", "build", source] if shutil.which("kustomize") else ["kubectl", "kustomize", source]
-    shown = shlex.join(command)
+        command += ["--enable-helm"] if helm.in_kustomize else []
+        for_cluster = destination.helm_flags("--helm-") if helm.in_kustomize else []
+    shown = shlex.join([*command, *for_cluster[:1]])  # the APIs would fill the screen
     try:
-        done = subprocess.run(
-            command,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            env={**os.environ, "KUBECONFIG": os.devnull, "GIT_TERMINAL_PROMPT": "0", "HELM_DEBUG": "false"},
-            timeout=_RENDER_WITHIN_S,
-            check=False,
-        )
+        done = _run([*command, *for_cluster])
+        if is_chart(recipe) and for_cluster and not done.returncode:
+            with_crds = _run([*command, *for_cluster, "--include-crds"]).stdout
+            destination.note_definitions(source, sorted(_definitions_in(with_crds) - _definitions_in(done.stdout)))
     except OSError as error:
         problem = "is not on the PATH" if isinstance(error, FileNotFoundError) else f"cannot run ({error.strerror})"
         raise ValueError(
@@ -89,10 +90,42 @@ def render(recipe: Path, helm: HelmOptions) -> bytes:
     if done.returncode:
         if b"missing in charts/" in done.stderr:
             raise ValueError(f"the chart lacks its dependencies; run `helm dependency build {shlex.quote(source)}`")
+        if b"must specify --enable-helm" in done.stderr:
+            raise ValueError(
+                f"{source} has helmCharts; to let Kustomize run Helm and download charts into its folder, set "
+                "enable_helm = true in the plan, or pass --enable-helm to `new plan`"
+            )
         for file in (recipe.with_name("values.yaml"), *helm.values):
             remember(read_settings(file))
         raise ValueError(f"`{shown}` failed: {_reason(done.stderr, recipe.parent) or f'exit code {done.returncode}'}")
     return done.stdout
+
+
+def _run(command: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run(
+        command,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        env={**os.environ, "KUBECONFIG": os.devnull, "GIT_TERMINAL_PROMPT": "0", "HELM_DEBUG": "false"},
+        timeout=_RENDER_WITHIN_S,
+        check=False,
+    )
+
+
+def _definitions_in(manifests: bytes) -> set[str]:
+    """Return the names of the CustomResourceDefinitions."""
+    names = set()
+    with suppress(DocumentError):
+        for document in parse_documents(manifests) if b"CustomResourceDefinition" in manifests else ():
+            match document:
+                case {"kind": "CustomResourceDefinition", "metadata": {"name": str(name)}}:
+                    names.add(name)
+    return names
+
+
+def _as_csv(text: str) -> str:
+    """Helm reads the value of `--values` as a line of CSV."""
+    return '"' + text.replace('"', '""') + '"' if re.search(r'[,"\n]', text) else text
 
 
 def _helm_command(recipe: Path, source: str, helm: HelmOptions) -> list[str]:
@@ -100,7 +133,7 @@ def _helm_command(recipe: Path, source: str, helm: HelmOptions) -> list[str]:
         raise ValueError(f"there is no values file {missing[0]}")
     name = read_settings(recipe).get("name") if recipe.name == CHART else re.sub(r"-v?\d+\.\d.*", "", recipe.stem)
     default = re.sub(r"[^a-z0-9]+", "-", str(name or "").lower())[:_MAX_RELEASE_CHARS].strip("-") or "release"
-    values = [f"--values={os.path.relpath(file.resolve())}" for file in helm.values]
+    values = [f"--values={_as_csv(os.path.relpath(file.resolve()))}" for file in helm.values]
     return ["helm", "template", helm.release or default, source, f"--namespace={FRESH_NAMESPACE}", *values]
 
 

@@ -5,7 +5,9 @@ import json
 import shlex
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -40,6 +42,31 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 @pytest.fixture
 def no_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", str(write_kubeconfig(tmp_path / "kubeconfig", CONTEXT)))
+
+
+@pytest.fixture
+def discovery(no_cluster) -> Iterator[None]:
+    """An API server that only lists its APIs, one of which is down."""
+    replies = {
+        "/version": {"gitVersion": "v1.29.3-eks-1"},
+        "/apis": {"groups": [{"versions": [{"groupVersion": api}]} for api in ("down.test/v1", "shop.test/v1")]},
+        "/api/v1": {"resources": [{"name": "pods", "kind": "Pod"}]},
+        "/apis/shop.test/v1": {"resources": [{"name": "carts", "kind": "Cart"}]},
+    }
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            reply = replies.get(self.path.partition("?")[0], {})
+            self.send_response(200 if reply else 503)
+            self.end_headers()
+            self.wfile.write(json.dumps(reply).encode())
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        url = f"http://127.0.0.1:{server.server_port}"
+        write({"kubeconfig": Path("kubeconfig").read_text().replace("https://127.0.0.1:0", url)})
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield
+        server.shutdown()
 
 
 def write(files: dict[str, str | dict]) -> None:
@@ -106,9 +133,9 @@ def test_a_chart_gets_its_values_and_the_runs_namespace(source: str, no_cluster)
         named("Secret", "login", data={"ns": "{{ .Release.Namespace | b64enc }}"}),
         named("NetworkPolicy", "inner", "networking.k8s.io/v1", spec={"ingress": [{"from": peers}]}),
     ]
-    write({"shop/templates/more.yaml": listed(*objects), "a.yaml": "replicaCount: 2", "b.yaml": "replicaCount: 3"})
+    write({"shop/templates/more.yaml": listed(*objects), "a.yaml": "replicaCount: 2", "b,c.yaml": "replicaCount: 3"})
     subprocess.run(["helm", "package", "shop"], check=True)
-    commands.plan(Path(source), values=[Path("a.yaml"), Path("b.yaml")], context=CONTEXT)
+    commands.plan(Path(source), values=[Path("a.yaml"), Path("b,c.yaml")], context=CONTEXT)
     found = planned()
     assert found["Deployment/shop"]["spec"]["replicas"] == 3
     assert found["ConfigMap/shop"]["data"] == {"ns": "fresh", "url": "http://shop.fresh.svc"}
@@ -135,6 +162,39 @@ def test_a_tools_error_has_its_reason_but_no_value(files: dict, reason: str) -> 
     with pytest.raises(NewFilesError, match=f"(?i){reason}") as error:
         commands.plan()
     assert "plainword" not in str(error.value)
+
+
+@pytest.mark.kubernetes
+@pytest.mark.parametrize("source", ["app/charts/shop", "app"])
+def test_a_chart_is_rendered_for_the_cluster(source: str, discovery) -> None:
+    apis = " ".join(
+        f"{{{{ .Capabilities.APIVersions.Has `{api}` }}}}" for api in ("v1/Pod", "shop.test/v1/Cart", "a/v1")
+    )
+    facts = named("ConfigMap", "facts", data={"minor": "{{ .Capabilities.KubeVersion.Minor }}", "apis": apis})
+    objects = {"web": workload("web", command=["serve"]), "service": service("web"), "facts": facts}
+    write({f"app/charts/shop/templates/{name}.yaml": body for name, body in objects.items()})
+    write({"app/charts/shop/Chart.yaml": CHART, "app/charts/shop/values.yaml": {}})
+    write({"app/kustomization.yaml": {"helmCharts": [{"name": "shop", "releaseName": "shop"}]}})
+    with pytest.raises(ValueError, match="enable_helm"):
+        read_manifests(Path(), ["app"])
+    commands.plan(Path(source), context=CONTEXT, enable_helm=source == "app")
+    assert planned()["ConfigMap/facts"]["data"] == {"minor": "29", "apis": "true true false"}
+
+
+@pytest.mark.kubernetes
+def test_definitions_are_never_created_and_missing_ones_are_named(discovery) -> None:
+    carts, tills = (
+        named("CustomResourceDefinition", f"{name}.shop.test", "apiextensions.k8s.io/v1") for name in ("carts", "tills")
+    )
+    write({"shop/Chart.yaml": CHART, "shop/crds/a.yaml": carts, "shop/crds/b.yaml": tills})
+    write({"shop/templates/a.yaml": listed(workload("web", command=["serve"]), service("web"))})
+    write_plan(Path(), target='manifests = ["shop"]')
+    (warning,) = load_plan("plan.toml")[1].target[0].warnings({})
+    assert ("tills.shop.test" in warning, "carts" in warning) == (True, False)
+    assert set(planned()) == {"Deployment/web", "Service/web"}
+    write({"shop/templates/b.yaml": tills})
+    with pytest.raises(PlanError, match="CustomResourceDefinition/tills"):
+        planned()
 
 
 @pytest.mark.kubernetes
