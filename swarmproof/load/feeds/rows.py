@@ -15,7 +15,9 @@ import orjson
 
 from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
+from swarmproof.load.feeds.stray_rows import StrayRows
 from swarmproof.load.feeds.tables import read_table
+from swarmproof.load.fleet.startup.script_output import announce_warning
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.storage.files import read_at
 from swarmproof.records.storage.values import LimitError, read_json
@@ -84,10 +86,14 @@ def _objects(file: TextIO, path: Path, given: Format) -> Iterator[tuple[int, byt
     if path.suffix.lower() in _JSON_SUFFIXES:
         yield from _read_json_lines(file, path)
         return
+    stray = StrayRows()
     for names, row in read_table(file, str(path), given.delimiter, given.columns):
+        stray.add(row, len(names))
         cells = dict(zip(names, row.cells, strict=False))
         cells.pop("", None)  # empty columns, and the index
         yield row.line, orjson.dumps(cells)
+    for warning in stray.warnings():
+        announce_warning(f"{path.name}, {warning}")
 
 
 def _read_json_lines(file: TextIO, path: Path) -> Iterator[tuple[int, bytes]]:

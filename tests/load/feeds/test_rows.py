@@ -4,6 +4,7 @@ import csv
 import io
 import json
 import os
+import re
 import tracemalloc
 from pathlib import Path
 from typing import Any
@@ -232,3 +233,21 @@ def test_only_the_secret_columns_of_a_row_are_hidden(tmp_path: Path) -> None:
     (row,) = rows(tmp_path, "user,Password,API key,product_key\nann-4471,maple 4471,cedar-9023,birch-5518\n")
     assert row["Password"] == "maple 4471"
     assert redact("/ann-4471/maple%204471/cedar-9023/birch-5518") == "/ann-4471/***/***/birch-5518"
+
+
+@pytest.mark.parametrize(
+    ("table", "lines"),
+    [
+        ("a;1 b;2 c;3", []),
+        ("a;1 b;2 c;3 d;4", []),
+        ("a;0 b;0 c;0 d;0", []),
+        ("a;note b; c; d;", []),
+        ("a;x b;2 c;y d;2", []),
+        (";kg a;1 b;2 c;4", [2]),
+        ("a;0,1 b;0,2 c;4 Summe;4,3", [5]),
+        (";kg a;1.5 b; c;4 ;5.5", [2, 6]),
+    ],
+)
+def test_a_row_of_units_or_totals_is_kept_with_a_warning(tmp_path: Path, capfd, table: str, lines: list[int]) -> None:
+    assert len(rows(tmp_path, "\n".join(["item;weight", *table.split()]))) == len(table.split())
+    assert [int(line) for line in re.findall(r"accounts.csv, line (\d+)", capfd.readouterr().out)] == lines
