@@ -48,8 +48,9 @@ def step_lines(
             lines += _bodies(request, is_verbose=is_verbose)
         has_status = status >= "400" if request.is_http else bool(status and request.exchange.reply)
         needs_host = is_suspect and request.is_http and status == "404"
-        if error and (problem := next((text for text in problems if text.startswith(error)), None)):
-            lines += _labelled("error", problem)
+        quoting = (text for text in problems if (text.startswith(error) if step.owner else error in text))
+        if error and (problem := next(quoting, None)):
+            lines += [*_labelled("error", problem), *_why_unanswered(request)]
             problems.remove(problem)
         elif error and not (has_status or request.is_consequence or any(text.startswith(error) for text in explained)):
             lines += _labelled("error", error if is_verbose else _brief(error))

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.core.redaction.logs import are_logs_private
-from swarmproof.load.fleet.startup.script_output import HOST_MARK, MARK, ScriptOutput
+from swarmproof.load.fleet.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput
 from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Finished, Step, read_entry
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.report.text.printer import Printer
@@ -51,7 +51,7 @@ class StepOutput(ScriptOutput):
                 line = data.decode(errors="replace").rstrip()
                 if entry := read_entry(line):
                     self.show(entry)
-                elif line.startswith((MARK, HOST_MARK)):
+                elif line.startswith((MARK, HOST_MARK, WARNING_MARK)):
                     self._script_lines += 1
                     if self._script_lines <= _MAX_SCRIPT_LINES:
                         self._printer.say(line if self._script_lines < _MAX_SCRIPT_LINES else f"{MARK}...")

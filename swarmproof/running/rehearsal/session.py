@@ -3,15 +3,22 @@
 import re
 import shutil
 import tempfile
+from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.core.redaction.logs import are_logs_private, quote_output
+from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.logs import are_logs_private
+from swarmproof.judge.checks.performance.limit_names import why_unmatched
+from swarmproof.judge.checks.performance.limits import MEMORY, Limit
 from swarmproof.load.fleet.startup.jobs import TryJob
-from swarmproof.records.examples.steps import Began, Request, Step
+from swarmproof.records.examples.steps import Began, Step
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import FinalRead, RunInfo, write_run_info
+from swarmproof.records.run.traffic import read_traffic
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.launcher.locust_process import LocustFleet
@@ -19,18 +26,19 @@ from swarmproof.running.load import describe_load
 from swarmproof.running.reads.read_back import describe, print_cleanup
 from swarmproof.running.reads.read_phase import POLL_S, ReadPhase
 from swarmproof.running.rehearsal.output import StepOutput
+from swarmproof.running.rehearsal.target_evidence import describe_targets
 from swarmproof.running.request import LoadRefused, RunRequest
 from swarmproof.running.run import resolve, start_targets
 from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.session import FIRST_PROGRESS_WITHIN_S
 from swarmproof.running.supervisor import Supervisor
+from swarmproof.running.watch.traffic_watch import watch_if_needed
 from swarmproof.targets.runtime.ending import undisturbed
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.process import STAY_IN_FOREGROUND
 
 #: Beyond a step's time limit. Locust cannot stop a step that blocks in native code.
 _STOP_WITHIN_S: Final = 10.0
-_LOG_LINES: Final = 12
 #: The keys of [load] that say what a user does, and not how much load there is.
 _SCRIPT_KEYS: Final = {"locustfile", "host", "env", "options"}
 
@@ -58,7 +66,7 @@ class _Printer(Printer):
 
 def rehearse(request: RunRequest, options: TryOptions) -> bool:
     """Try a plan, print its steps, and return whether some passed and none failed. Raises the errors of `supervise`."""
-    run_time_s = request.plan.load.run_time
+    run_time_s, limits = request.plan.load.run_time, request.plan.limits
     request = _without_load(request, is_verbose=options.is_verbose)
     resolved = resolve(request, Printer())
     folder = Path(tempfile.mkdtemp(prefix="swarmproof-try-")).resolve()
@@ -72,6 +80,8 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
             advice = f"; {STAY_IN_FOREGROUND}" if getattr(node, "went_to_background", False) else ""
             output.show(Step("", node.name, problems=[f"it died (see above){advice}"]))
         _print_logs(supervisor, output.failed, printer)
+        if output.is_finished and not options.task:
+            _print_unknown_names(limits, supervisor.run, printer)
     except TargetError as error:
         printer.error(printer.without_paths(str(error)))
         return False
@@ -107,9 +117,15 @@ def _run_locust(request: RunRequest, options: TryOptions, supervisor: Supervisor
     fleet = LocustFleet(run, load, supervisor.guard, printer.say, job)
     reads = ReadPhase(run, supervisor, fleet)
     output = fleet.output = StepOutput(fleet.commander.log_path, pipe, printer, is_verbose=options.is_verbose)
+    traffic = watch_if_needed(supervisor, fleet.processes, may_stray=True)
     try:
-        fleet.start()
-        problem = _follow(fleet, reads, output, options.task_timeout_s)
+        with traffic or nullcontext():
+            if traffic:
+                traffic.note_load()
+            fleet.start()
+            problem = _follow(fleet, reads, output, options.task_timeout_s)
+            if traffic:
+                traffic.save(run)
         if output.latest is None and not problem:
             raise LoadRefused(fleet.refusal() or f"Locust ended before any user started; {fleet.last_words()}")
         stores = reads.run(lambda: None, keeps_locust=False)
@@ -148,14 +164,15 @@ def _print_logs(supervisor: Supervisor, failed: list[Step], printer: Printer) ->
     if are_logs_private():
         if failed:
             printer.say("the plan has private_logs, so bodies and logs are shown only with -v")
-    elif any(step.lacks_sent_write or any(map(_is_unexplained, step.requests)) for step in failed):
-        for member in (member for target in supervisor.targets for member in target.members):
-            if text := quote_output("\n".join(member.process.last_lines(_LOG_LINES))).strip():
-                printer.result("\n    ".join([f"the log of {member.name} ends with:", *text.split("\n")]))
+    else:
+        for text in describe_targets(supervisor.targets, failed, read_traffic(supervisor.run)):
+            printer.evidence(text)
 
 
-def _is_unexplained(request: Request) -> bool:
-    exchange = request.exchange
-    if request.is_http and exchange.status:
-        return exchange.status >= ("500" if exchange.reply else "400")
-    return bool(exchange.error) and not exchange.status
+def _print_unknown_names(limits: Sequence[Limit], run: RunDirectory, printer: Printer) -> None:
+    """It is no failure, because a run may send requests that one user does not."""
+    if named := {limit.left: limit.operation for limit in limits if limit.operation and limit.metric != MEMORY}:
+        store = LatencyStore.load(run)
+        for left, name in named.items():
+            if why := why_unmatched(store, redact(name)):
+                printer.evidence(redact(f"threshold {left}: {why}"))

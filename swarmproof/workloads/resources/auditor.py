@@ -76,7 +76,7 @@ class Auditor:
         self.declared, self.phase, self.log, self.name = declared, phase, log, declared.ledger.name
         self.proof: ResourceProof | None = None
         self.failure = Message(
-            "the script created no object", "only self.client's requests to the declared paths count"
+            "the script created no object", "a create must succeed, and be sent by self.client to the declared path"
         )
         #: By user, the refs from which on each of its logins was used.
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)

@@ -83,6 +83,10 @@ run_time = "1h"
 kind = "kill"
 target = "shop"
 at = "0s"
+
+[thresholds]
+"p99{{/checkout}}" = "< 1s"
+"p99{{/chekout}}" = "< 1s"
 """
 HEAD = """
 import time, gevent, swarmproof
@@ -168,6 +172,7 @@ orders = Ledger("orders", read=column("id"), login=log_in)
 Ledger("anonymous", read=column("ref"), follows=orders)
 Ledger("misspelt", read=column("reference"), login=log_in, follows=orders)
 Ledger("tokenless", read=column("ref"), login=lambda client: client.post("/session"), follows=orders)
+Ledger("encrypted", read=lambda client: client.get(client.base_url.replace("http", "https")), follows=orders)
 astray = Ledger("astray", lookup=lambda client, key: client.get(f"/order/{key}").ok)
 unsent = Ledger("unsent", read=column("ref"), login=log_in)
 

@@ -47,6 +47,7 @@ def test_each_task_runs_once_in_order(tmp_path):
         "test_stop /login /orders /mails"
     )
     assert "Authorization: Bearer ***" in output
+    assert re.findall(r"threshold p99\{(.*?)\}", output) == ["/chekout"]
 
 
 @pytest.mark.further
@@ -69,6 +70,7 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
         "tasks": ("No tasks",),
         "tokenless": ('{"unused": "***"}', "who are you?", "login= function"),
         "astray": ("404", "no such path", "POST /checkout"),
+        "encrypted": ("in TLS",),
         "unsent": ('"quantity": 2', "lack the text"),
         "shake": ("GET /socket.io/", "404", "not sent"),
         "orders": ("'1'", "has the ref", '"ref": "old"'),
@@ -83,6 +85,7 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
     assert (code, failed(output)) == (1, set(causes)), output
     steps = dict(re.findall(r"(?m)^ {0,2}(\w+)(.*(?:\n {5}.*)*)", output))
     assert not [(name, text) for name, texts in causes.items() for text in texts if text not in steps[name]], output
+    assert steps["encrypted"].count("SSLError") == 1
     assert "pool exhausted" in output
 
 

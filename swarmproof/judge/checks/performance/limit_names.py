@@ -1,6 +1,7 @@
 """What the name in a limit's braces refers to: a request, or a metric or group. `compare --fail-if` uses it too."""
 
 from collections.abc import Callable, Sequence
+from difflib import get_close_matches
 from typing import Final
 
 from swarmproof.core.message import Message
@@ -72,6 +73,17 @@ def remedy_for_unmeasured(store: LatencyStore, wanted: str | None) -> str:
     is_known = not wanted or find_metric(store, wanted) or find_request(store, wanted)
     longer = [] if is_known else [name for name in store.operations() if wanted and bare_name(wanted) in name]
     return f"write a whole name, such as {{{longer[0]}}}" if longer else "limit a name and a period that the run has"
+
+
+def why_unmatched(store: LatencyStore, wanted: str) -> str:
+    """Return why the name refers to no single request, group or metric in `store`; "" if it does."""
+    if find_metric(store, wanted) or find_request(store, wanted):
+        return ""
+    if ambiguity := why_ambiguous(store.operations(), wanted):
+        return ambiguity.text
+    closest = get_close_matches(wanted, store.operations(), cutoff=0)
+    known = f"; the closest names: {', '.join(f'{{{name}}}' for name in closest)}" if closest else ""
+    return f"nothing with this name was sent or measured{name_note(store, wanted) or known}"
 
 
 def why_ambiguous(operations: Sequence[str], wanted: str) -> Message | None:

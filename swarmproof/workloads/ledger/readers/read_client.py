@@ -213,9 +213,12 @@ class ReadClient(requests.Session):
             try:
                 response = super().request(method, url, *arguments, **options)
             except requests.RequestException as cause:
-                error = ReadError(f"{label} failed: {type(cause).__name__}")
+                problem = f"{label} failed: {type(cause).__name__}"
+                if Rehearsal.journal:  # which prints an error once if the request and the reader have the same
+                    problem += f": {_first_cause(cause)}"
+                error = ReadError(problem)
                 if is_observing():
-                    note_read(method, url, time.monotonic_ns() - began_ns, failure=cause)
+                    note_read(method, url, time.monotonic_ns() - began_ns, failure=problem)
             else:
                 response.__class__ = Response
                 self.last_response, self.active_at, status = response, time.monotonic(), response.status_code
@@ -296,3 +299,10 @@ def problem_of(error: BaseException) -> Message:
     if isinstance(error, AssertionError):
         return Message((text or redact((own and own[-1].line) or "an assertion failed")) + place)
     return Message(f"{type(error).__name__}: {text}{place}")
+
+
+def _first_cause(error: BaseException) -> BaseException:
+    """Return the socket's error, without the wrappers of requests and urllib3."""
+    while type(error).__module__.startswith(("requests", "urllib3")) and error.__context__:
+        error = error.__context__
+    return error

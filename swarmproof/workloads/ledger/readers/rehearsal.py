@@ -53,7 +53,7 @@ def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> No
     acknowledged = writes.outcomes.count(ACKNOWLEDGED)
     step.note(_summary(read, history), was_tried=bool(read.required))
     if driver := read.reader.ledger.driver:
-        if journal.has_failure and not writes.refs:  # an earlier failure may be why nothing was created
+        if journal.has_failure and not acknowledged:  # an earlier failure may be why nothing was created
             return
         recorded = {edit.kind for edit in _steps(history)}
         step.result.notes += (
