@@ -92,7 +92,7 @@ def tell(page: Page, address: str) -> None:
     page.get_by_role("button", name="Start").click()
     page.get_by_role("link", name="Live page").click()
     wait_for_load(address, 8)
-    strike(page, "Kill", "is gone")
+    strike(page, "Kill", "was killed by")
     wait_for_load(address, 20)
     strike(page, "Partition", "links are cut")
     wait_for_load(address, 30)

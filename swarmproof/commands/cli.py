@@ -46,8 +46,21 @@ def _name_of(command: Callable[..., Any]) -> str:
     return command.__name__.rstrip("_").replace("_", "-")
 
 
+def _hide_types_of_flags(ctx: Any) -> None:
+    """Typer would print `<bool>` after a flag, as if it took a value."""
+    for parameter in ctx.command.get_params(ctx):
+        if getattr(parameter, "is_flag", False):
+            parameter.metavar = ""
+    for command in getattr(ctx.command, "commands", {}).values():
+        _hide_types_of_flags(type(ctx)(command, parent=ctx, **command.context_settings))
+
+
 class _Commands(typer.core.TyperGroup):
     """The top-level group. `swarmproof COMMAND --help` passes through its options first."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        _hide_types_of_flags(ctx)
+        return super().parse_args(ctx, args)
 
     def get_help_option(self, ctx: Any) -> Any:
         """Give `--help` the default False: to convert the usual None, typer imports pydantic (0.2 s)."""

@@ -27,6 +27,7 @@ COMMANDS = [
 def test_every_command_has_help_with_an_example(command: str) -> None:
     result = CliRunner().invoke(app, [command, "--help"])
     assert result.exit_code == 0
+    assert "<bool>" not in result.output
     assert f"Example: swarmproof {command}" in " ".join(result.output.split())
 
 

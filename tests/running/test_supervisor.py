@@ -56,7 +56,7 @@ def test_up_shows_addresses_and_status_fault_heal_and_down_act_on_it(up: Up, tmp
 
     struck = swarmproof("fault", "kill", "envelope", directory=tmp_path)
     assert struck.returncode == 0
-    assert "envelope is gone: it was killed by SIGKILL" in struck.stdout
+    assert "envelope was killed by SIGKILL" in struck.stdout
     assert status(tmp_path)["envelope"]["state"] == "exited"
     assert "healed: envelope" in swarmproof("heal", directory=tmp_path).stdout
     assert status(tmp_path)["envelope"]["state"] == "running"

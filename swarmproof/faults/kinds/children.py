@@ -81,7 +81,7 @@ class KillChild(EndsTheProcess):
         (member,), pid = injection.members, injection.memory["killed"]
         if any(one.pid == pid for one in member.process.family()):
             return [None]
-        return [f"child {pid} of {member.name} is gone (1 of {len(injection.memory['children'])})"]
+        return [f"child {pid} of {member.name} ended (1 of {len(injection.memory['children'])})"]
 
     def follow(self, injection: Injection) -> None:
         """The fault lasts until the parent has replaced the child, or until it is healed by a restart."""

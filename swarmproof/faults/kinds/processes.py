@@ -66,7 +66,7 @@ class EndsTheProcess(Signal):
     def observed(self, victim: Member) -> str | None:
         if victim.process.state is not State.EXITED or survives(victim):
             return None
-        return f"{victim.name} is gone: it {victim.process.describe_end()}"
+        return f"{victim.name} {victim.process.describe_end()}"
 
     def heal_one(self, injection: Injection, member: Member) -> None:
         process, ended_ns = member.process, member.process.ended_ns

@@ -35,7 +35,7 @@ def assess(case: Case) -> Assessment | None:
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")
-    finding = Finding.of(NAME, VALID, "none of them decides the verdict")
+    finding = Finding.of(NAME, VALID, "nothing that was observed changes the verdict")
     return Assessment(NAME, [finding], examined=examined, observations=observations)
 
 

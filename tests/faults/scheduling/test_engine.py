@@ -27,8 +27,8 @@ AT_ONCE = 0.05
 @pytest.mark.parametrize(
     ("kind", "words"),
     [
-        ("kill", "sleeper is gone: it was killed by SIGKILL"),
-        ("term", "sleeper is gone: it was killed by SIGTERM"),
+        ("kill", "sleeper was killed by SIGKILL"),
+        ("term", "sleeper was killed by SIGTERM"),
         ("pause", "sleeper is paused"),
     ],
 )

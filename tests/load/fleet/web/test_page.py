@@ -174,7 +174,7 @@ def kill_by_the_button(page: Page, address: str, seen: Story) -> None:
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     said = page.get_by_role("status")
-    expect(said).to_contain_text("is gone", timeout=WITHIN_MS)
+    expect(said).to_contain_text("was killed by", timeout=WITHIN_MS)
     seen.said = said.inner_text()
     page.locator("#response rect.outage").wait_for(state="attached")  # drawn once the requests show the outage
     seen.bands = page.locator("#response rect.band").count()
@@ -189,7 +189,7 @@ def kill_by_the_button(page: Page, address: str, seen: Story) -> None:
         }"""
     )
     page.keyboard.press("Escape")
-    expect(said).not_to_contain_text("is gone", timeout=WITHIN_MS)
+    expect(said).not_to_contain_text("was killed by", timeout=WITHIN_MS)
     seen.ribbon = page.locator("#response .term title").all_text_contents()
 
 
@@ -317,7 +317,7 @@ def test_killing_asks_first_and_escape_is_no(story: Story) -> None:
 
 
 def test_the_leader_is_killed_by_keyboard_and_the_page_says_what_was_seen(story: Story) -> None:
-    assert re.fullmatch(r"kill (n\d): \1 is gone: it was killed by SIGKILL", story.said)
+    assert re.fullmatch(r"kill (n\d): \1 was killed by SIGKILL", story.said)
     assert story.faults[0].took_effect
 
 
@@ -372,7 +372,7 @@ def test_two_people_who_press_kill_at_once_both_get_a_sentence(story: Story) -> 
     for status, reply in story.at_once:
         assert status in (200, 409)
         assert "Traceback" not in str(reply)
-        assert "is gone" in reply.get("said", "") or "heal" in reply.get("error", "")
+        assert "was killed by" in reply.get("said", "") or "heal" in reply.get("error", "")
     assert 200 in [status for status, _ in story.at_once]
 
 
