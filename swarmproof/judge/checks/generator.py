@@ -125,10 +125,11 @@ def was_held_up(load: LoadInfo) -> bool:
 
 def remedy_for_lag(info: RunInfo, latency: LatencyStore | None) -> str:
     sizing = size_load(info.load, latency)
-    if sizing.processes:
-        return advice_on_processes(sizing, info)
+    for_processes = advice_on_processes(sizing, info)
     if was_held_up(info.load):
-        return REMEDY_IF_HELD_UP
+        return f"{REMEDY_IF_HELD_UP}; then {for_processes}" if for_processes else REMEDY_IF_HELD_UP
+    if for_processes:
+        return for_processes
     if sizing.cores:
         return f"start the users more slowly (-r), {REMEDY_IF_HELD_UP}"
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"

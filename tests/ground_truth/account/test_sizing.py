@@ -29,6 +29,7 @@ class Busy(User):
         time.sleep({sleep_s})
         self.environment.events.request.fire(request_type="X", name="work", response_time=1, response_length=0)
 """
+POLLER = {"users": {1: [1, 1]}, "tasks": {"poll": 1}, "requests": {"GET /quick": [1, 0, 0, 0]}}
 
 
 def run(folder, options, wait_time="constant(0)", cpu_s=0.02, sleep_s=0.001):
@@ -64,14 +65,15 @@ def test_the_advised_users_reach_the_rate(tmp_path):
     assert_exit(done, tmp_path, 0)
 
 
-def sized(account=(), **load):
+def sized(account=(), others=(), **load):
     """100 users have sent 1,000 requests of 10 ms, with 1 s of CPU time."""
     recorder, store = LatencyRecorder(), LatencyStore()
     for at_ns in range(10**9, 10**9 + 1000):
         recorder.record("GET /", at_ns, at_ns, at_ns + 10**7, OK)
+    recorder.record("GET /quick", at_ns, at_ns, at_ns + 1000, OK)
     store.add(recorder.take())
     plain = {"users": {1: [100, 100]}, "tasks": {"get": 500}, "requests": {"GET /": [1000, 0, 0, 0]}, **dict(account)}
-    store.evidence.load.add({"Visitor": plain})
+    store.evidence.load.add({"Visitor": plain, **dict(others)})
     return size_load(LoadInfo(**{"generator_cpu_s": 1.0, "generator_processes": 1, "target_users": 100} | load), store)
 
 
@@ -80,6 +82,7 @@ def sized(account=(), **load):
     [
         ({"think_s": 490}, {}, Sizing(0.2)),
         ({"think_s": 40}, {}, Sizing(2, 3)),
+        ({"think_s": 40}, {"others": {"Poller": POLLER}}, Sizing(2, 3)),
         ({"think_s": 40}, {"generator_processes": 3}, Sizing(2)),
         ({"think_s": 40}, {"generator_processes": 3, "lost_workers": ["w"]}, Sizing(2, 3)),
         ({"think_s": 40}, {"fast_requests_would_help": True}, Sizing(2, 3)),

@@ -26,7 +26,7 @@ _FAST_REQUESTS_COST: Final = 0.5
 class Sizing(NamedTuple):
     """What the requested load needs. `processes` and `users` are 0 if the run had enough, or if that is unknown."""
 
-    #: Infinite for users without think time.
+    #: Infinite if users without think time decide the number of processes.
     cores: float = 0.0
     processes: int = 0
     users: int = 0
@@ -39,37 +39,42 @@ def size_load(load: LoadInfo, latency: LatencyStore | None) -> Sizing:
     if latency is None or not load.generator_cpu_s or not (requests := sum(latency.measured().outcomes())):
         return Sizing()
     had, users = max(1, load.generator_processes - len(load.lost_workers)), 0
-    classes = latency.evidence.load.classes
+    is_full_throttle = False
     if load.rate and load.issued:
         peak = max(max(stage.first_per_s, stage.last_per_s) for stage in parse_stages(load.rate))
         rate = peak * sum(latency.outcomes()) / load.issued
         users = math.ceil(peak * _arrival_s(load, latency) / UTILIZATION)
     else:
-        # All but the quickest response include the generator's delays.
-        reply_s = latency.histogram(kind=SERVICE).min_us / 1e6
-        rate = sum(_request_rate(account, reply_s) for account in classes.values())
+        rates = [_request_rate(account, latency) for account in latency.evidence.load.classes.values()]
+        rate, is_full_throttle = sum(filter(math.isfinite, rates)), math.inf in rates
     cores = rate * load.generator_cpu_s / requests
-    if math.isfinite(cores):
-        processes = cores / UTILIZATION
-    else:
-        is_busy = (load.generator_cpu_share or 0.0) > UTILIZATION
-        processes = max(had + 1, had * (load.hub_lag_p99_s or 0.0) / _FULL_THROTTLE_LAG_S) if is_busy else had
+    processes = cores / UTILIZATION
+    if is_full_throttle and processes <= had:
+        cores = math.inf
+        if (load.generator_cpu_share or 0.0) > UTILIZATION:
+            processes = max(had + 1, had * (load.hub_lag_p99_s or 0.0) / _FULL_THROTTLE_LAG_S)
     if processes <= had:
         return Sizing(cores, users=users if users > load.target_users else 0)
     fits = load.fast_requests_would_help and processes * _FAST_REQUESTS_COST <= had
     return Sizing(cores, math.ceil(processes), fits_with_fast_requests=fits)
 
 
-def _request_rate(account: ClassAccount, reply_s: float) -> float:
+def _request_rate(account: ClassAccount, latency: LatencyStore) -> float:
     """Return the requests a second that the users of a closed load would send without waiting for the generator."""
     requests, tasks = sum(map(sum, account.requests.values())), account.tasks.total()
     if not (requests and tasks):
         return 0.0
     if not (account.pacing_s or account.think_s):
         return math.inf
-    waiting_s = requests * reply_s
+    waiting_s = sum(sum(counts) * _quickest_s(latency, name) for name, counts in account.requests.items())
     user_s = max(waiting_s, tasks * account.pacing_s) if account.pacing_s else waiting_s + account.think_s
     return max(account.asked.values(), default=0) * requests / user_s
+
+
+def _quickest_s(latency: LatencyStore, name: str) -> float:
+    """Return the response time that has the least of the generator's delays in it."""
+    times = latency.histogram(name, SERVICE)
+    return times.min_us / 1e6 if times.total else 0.0
 
 
 def _arrival_s(load: LoadInfo, latency: LatencyStore) -> float:
