@@ -78,9 +78,9 @@ _failed_attempts: dict[Any, list[str]] = {}
 _is_tracking = False
 
 
-def mark_reported(greenlet: Any) -> None:
-    """This greenlet has fired the event of its request."""
-    _in_flight.pop(greenlet, None)
+def mark_reported(greenlet: Any = None) -> None:
+    """This greenlet, by default the current one, has fired the event of its request."""
+    _in_flight.pop(getcurrent() if greenlet is None else greenlet, None)
 
 
 def waiting_greenlets() -> list[Any]:

@@ -84,7 +84,9 @@ def describe_response(response):
 
 
 class BlockLog(CallLog):
-    in_block = True
+    def __init__(self):
+        super().__init__()
+        self.in_block = True
 
     def note_traffic(self, data):
         if data:
