@@ -7,6 +7,7 @@ from typing import Final
 from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation
+from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.faults import FAULTS
 from swarmproof.systems.kubernetes.relay import manifest as relay
@@ -102,7 +103,7 @@ def _to_run(definition: Definition) -> Iterator[Permission]:
         yield Permission("list", "ingresses")
     yield from registration.PERMISSIONS if definition.is_fresh else ()
     for body in isolation.to_create(definition) if definition.is_fresh else ():
-        yield Permission("create", isolation.KINDS[body["kind"]])
+        yield Permission("create", KINDS[body["kind"]])
         if body["kind"] == "Job":
             yield Permission("list", "jobs")
 

@@ -20,6 +20,7 @@ from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_EN
 from swarmproof.systems.kubernetes import cleanup, kubeconfig, preflight
 from swarmproof.systems.kubernetes.agent.agents import Agents
 from swarmproof.systems.kubernetes.copying import exposure, isolation
+from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.names import Names
 from swarmproof.systems.kubernetes.definition import UNMANAGED, Definition
@@ -208,7 +209,7 @@ class Stack(Target):
         ]
         for body in (*logins, *copies):
             self._check_cancelled()
-            resource = f"{body['apiVersion']}/{isolation.KINDS[body['kind']].rpartition('/')[2]}"
+            resource = f"{body['apiVersion']}/{KINDS[body['kind']].rpartition('/')[2]}"
             try:
                 self.namespace.create(resource, body)
             except ApiError as error:

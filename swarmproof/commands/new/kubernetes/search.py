@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.systems.kubernetes.copying.isolation import KINDS
+from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.copying.manifests import SUFFIXES, read_file, title
 from swarmproof.systems.kubernetes.copying.rendering import is_chart, read_settings, recipes_in
 from swarmproof.systems.kubernetes.definition import RESOURCES

@@ -3,11 +3,15 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
+from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.targets.kubernetes_api import ApiError, Cluster
 from swarmproof.targets.runtime.errors import TargetError
+
+#: Helm learns only of these. Otherwise a chart would add custom resources, for which its plan is refused.
+_COPIED_GROUPS: Final = frozenset(resource.partition("/")[0] for resource in KINDS.values())
 
 
 class Capabilities(NamedTuple):
@@ -38,7 +42,8 @@ class Destination:
     def helm_flags(self, prefix: str = "--") -> list[str]:
         if not (found := self.capabilities):
             return []
-        return [f"{prefix}kube-version={found.version}", *(f"{prefix}api-versions={api}" for api in sorted(found.apis))]
+        apis = sorted(api for api in found.apis if api.partition("/")[0] in _COPIED_GROUPS)
+        return [f"{prefix}kube-version={found.version}", *(f"{prefix}api-versions={api}" for api in apis)]
 
     def note_definitions(self, chart: str, names: Sequence[str]) -> None:
         """Warn of the CustomResourceDefinitions that `helm install` would add to the cluster."""

@@ -12,6 +12,7 @@ from typing import Final
 
 from swarmproof.core.listing import some_clauses
 from swarmproof.systems.kubernetes.copying import exposure, network_policies
+from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.names import Names
@@ -19,30 +20,6 @@ from swarmproof.systems.kubernetes.copying.requirements import pod_specs, pull_s
 from swarmproof.systems.kubernetes.definition import RESOURCES, Definition, shared_rules
 from swarmproof.targets.kubernetes_api import Object, labels
 
-#: The kinds that act only within their namespace, with their resources, in the order in which they are created.
-#: The operator of a custom resource could do anything.
-KINDS: Final = {
-    "ResourceQuota": "v1/resourcequotas",
-    "LimitRange": "v1/limitranges",
-    "NetworkPolicy": "networking.k8s.io/v1/networkpolicies",
-    "ServiceAccount": "v1/serviceaccounts",
-    "Role": "rbac.authorization.k8s.io/v1/roles",
-    "RoleBinding": "rbac.authorization.k8s.io/v1/rolebindings",
-    "Secret": "v1/secrets",
-    "ConfigMap": "v1/configmaps",
-    "PersistentVolumeClaim": "v1/persistentvolumeclaims",
-    "Service": "v1/services",
-    "PodDisruptionBudget": "policy/v1/poddisruptionbudgets",
-    "Pod": "v1/pods",
-    "ReplicaSet": "apps/v1/replicasets",
-    "ReplicationController": "v1/replicationcontrollers",
-    "Job": "batch/v1/jobs",
-    "CronJob": "batch/v1/cronjobs",
-    "StatefulSet": "apps/v1/statefulsets",
-    "Deployment": "apps/v1/deployments",
-    "HorizontalPodAutoscaler": "autoscaling/v2/horizontalpodautoscalers",
-    "Ingress": "networking.k8s.io/v1/ingresses",
-}
 _VOLUMES: Final = frozenset(
     {
         "name",

@@ -178,7 +178,7 @@ def test_a_chart_is_rendered_for_the_cluster(source: str, discovery) -> None:
     with pytest.raises(ValueError, match="enable_helm"):
         read_manifests(Path(), ["app"])
     commands.plan(Path(source), context=CONTEXT, enable_helm=source == "app")
-    assert planned()["ConfigMap/facts"]["data"] == {"minor": "29", "apis": "true true false"}
+    assert planned()["ConfigMap/facts"]["data"] == {"minor": "29", "apis": "true false false"}
 
 
 @pytest.mark.kubernetes
