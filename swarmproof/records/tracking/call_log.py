@@ -127,7 +127,7 @@ class CallLog:
             self._link_to_redirect(call)
         self.add(call)
         if self.in_block or WATCHED:
-            head = " ".join((url, *map(str, headers))) if headers else url
+            head = url + " %s" * len(headers) % headers if headers else url
             self._search(call, head.encode("utf-8", "replace") + b"\r\n" + data)
         return call
 

@@ -7,6 +7,7 @@ applied. Other libraries are left to `sockets`.
 import contextlib
 import functools
 import http.client
+import weakref
 from collections.abc import Iterator
 from operator import itemgetter
 from typing import Any, Final
@@ -22,6 +23,8 @@ from swarmproof.records.tracking.call_outcomes import CallOutcome, Delivery, pee
 
 #: Set on a response: its attempt. Set on a connection of http.client: the log and the attempt of its request.
 _ATTEMPT: Final = "_swarmproof_attempt"
+#: Set on a pool of geventhttpclient: its latest socket, and the address that this is connected to.
+_PEER: Final = "_swarmproof_peer"
 _VALUE: Final = itemgetter(1)
 
 
@@ -203,7 +206,10 @@ def _noting_attempts(original: Function) -> Function:
         except BaseException:
             sending.log.end(call, Delivery.NOT_SENT)
             raise
-        call.peer = peer_of(sock)
+        latest = getattr(pool, _PEER, None)
+        if latest is None or latest[0]() is not sock:
+            setattr(pool, _PEER, latest := (weakref.ref(sock), peer_of(sock)))
+        call.peer = latest[1]
         return sock
 
     return get_socket
