@@ -32,7 +32,7 @@ def place_of(path: Path) -> str:
 def navigation() -> list[Any]:
     """Return a section for each heading of docs/README.md, with the pages that it links to."""
     listed = {INDEX}
-    sections = []
+    sections: list[Any] = []
     for text in f"Start\n{INDEX.read_text('utf-8')}".split("\n## "):
         title, *lines = text.splitlines()
         items: list[Any] = [] if sections else [place_of(INDEX)]

@@ -84,7 +84,8 @@ class _Replay(io.RawIOBase):
     """The reads of an exchange, then its error or the rest of the socket's stream."""
 
     def __init__(self, exchange: Exchange, rest: Any) -> None:
-        self._reads, self._error, self._rest = deque(map(memoryview, exchange.received)), exchange.error, rest
+        self._reads = deque(memoryview(data) for data in exchange.received)
+        self._error, self._rest = exchange.error, rest
         exchange.received, exchange.body = [], None  # the response keeps the exchange alive
 
     def readable(self) -> bool:

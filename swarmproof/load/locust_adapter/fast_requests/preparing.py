@@ -111,8 +111,8 @@ def _set_headers(request: Any, of_session: Any, of_request: Any) -> None:
             headers.__init__(of_session)
         else:
             headers._store = of_session._store.copy()
-        for name in of_request or ():
-            headers[name] = of_request[name]
+        for name, value in of_request.items() if of_request else ():
+            headers[name] = value
         if header_lines(headers) is not None:
             request.headers = headers
             return
