@@ -155,6 +155,37 @@ def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) ->
     command.close()
 
 
+ENDLESS_SHAPE = """
+from locust import LoadTestShape, User, constant, task
+
+class Endless(LoadTestShape):
+    def tick(self):
+        return 2, 2
+
+class Visitor(User):
+    wait_time = constant(0.1)
+
+    @task
+    def look(self):
+        self.environment.events.request.fire(request_type="X", name="look", response_time=1, response_length=0)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("workers", ["0", "2"])
+def test_ctrl_c_during_a_load_shape_gives_a_verdict(workers: str, tmp_path: Path) -> None:
+    (tmp_path / "shape.py").write_text(ENDLESS_SHAPE)
+    command = start(tmp_path, "shape.py", "--workers", workers)
+    progress = ProgressReader(latest(tmp_path))
+    wait_until(lambda: any(line["operations"] for line in progress.read_new()), "a request")
+    command.signal(signal.SIGINT)
+    text = command.read_until("report.html")
+    assert code_of_run(command.wait(60), latest(tmp_path).path) == 0, text
+    await_nothing_left(command.mark)
+    assert latest(tmp_path).read_json(RUN_JSON)["interrupted"] is True
+    command.close()
+
+
 @pytest.mark.extended
 def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "300s", *LIGHT)

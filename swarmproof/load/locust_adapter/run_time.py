@@ -5,6 +5,7 @@ load. Locust has no hook for its timer: it is recognized among the calls of `gev
 """
 
 import logging
+import signal
 import time
 from collections.abc import Callable
 from importlib import import_module
@@ -135,6 +136,17 @@ def keep_web_timer(web_ui: Any, is_kept: Callable[[], bool]) -> None:
     """Let the run time continue when `is_kept()`. Locust cancels it at each `/swarm`, even one that only adds users."""
     cancel = web_ui._cancel_run_time_timer
     web_ui._cancel_run_time_timer = lambda: None if is_kept() else cancel()
+
+
+def handle_sigterm_in_shape(runner: Any, end: Callable[[], None]) -> None:
+    """Call `end` on SIGTERM while a shape runs. Headless Locust installs its handler only afterwards, and would die."""
+    start_shape = runner.start_shape
+
+    def start_with_handler() -> None:
+        start_shape()
+        gevent.signal_handler(signal.SIGTERM, lambda: end() if runner.shape_greenlet else None)
+
+    runner.start_shape = start_with_handler
 
 
 def before_first_users(worker: Any, announce: Callable[[], None]) -> None:

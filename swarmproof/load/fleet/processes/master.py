@@ -35,7 +35,7 @@ from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import RunHome, mark
 from swarmproof.load.locust_adapter.final_csv import complete_csv_files
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.locust_adapter.run_time import RunTimer
+from swarmproof.load.locust_adapter.run_time import RunTimer, handle_sigterm_in_shape
 from swarmproof.load.own_options import own_name
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta, LatencyStore
@@ -79,6 +79,8 @@ class Commander(RunExtension):
         super().listen()
         complete_csv_files()
         self.timer.install()
+        if is_planned(options := self.environment.parsed_options) and options.headless:
+            handle_sigterm_in_shape(self.environment.runner, self._interrupt)
         self.environment.events.reset_stats.add_listener(self._on_reset_stats)
         self.environment.events.worker_report.add_listener(self._records.workers.receive)
         self.environment.events.quitting.add_listener(self._on_quitting)
@@ -308,6 +310,11 @@ class Commander(RunExtension):
     def _end_as_planned(self) -> None:
         self._records.ending.is_planned = True
         self._end_early()
+
+    def _interrupt(self) -> None:
+        if not (ending := self._records.ending).stopping_ns:
+            ending.is_by_hand = True
+            self._end_early()
 
     def _end_early(self) -> None:
         runner = self.environment.runner
