@@ -18,7 +18,9 @@ TASK = os.environ["TRAFFIC_TASK"]
 if TASK == "ledger":
     from swarmproof import Ledger
 
-    orders = Ledger("orders", read=lambda client: [])  # nginx stores nothing, and only the writes are measured
+    # nginx stores nothing. A reader that found no write would be tried again and again, unlike one that works.
+    first_refs: list[str] = []
+    orders = Ledger("orders", read=lambda client: list(first_refs))
 FOLDER = Path(os.environ["TRAFFIC_FOLDER"])
 THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 # Stock Locust has no open loop; pacing each user is the closest to it.
@@ -63,6 +65,8 @@ def post(user: "Shopper", ref: str = "") -> None:
 def ledger(user: "Shopper") -> None:
     with orders.write() as ref:
         post(user, ref)
+    if len(first_refs) < 1_000:
+        first_refs.append(str(ref))
 
 
 def session(user: "Shopper") -> None:
