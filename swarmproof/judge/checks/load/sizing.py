@@ -98,11 +98,12 @@ def advice_on_processes(sizing: Sizing, info: RunInfo) -> str:
         if is_remote:
             step = f"run {count} workers"
         elif cpus and count > cpus:
-            step += f" on a machine with more than {cpus} {'core' if cpus == 1 else 'cores'}"
+            step += " on a larger machine"
     if sizing.fits_with_fast_requests:
         step = f"add --fast-requests, or {step}"
     elif info.load.fast_requests_would_help:
         step += ", or fewer with --fast-requests"
     if math.isinf(sizing.cores):
         return f"{step}; users without a wait_time take all the CPU time that they get"
-    return f"{step}: this load needs about {sizing.cores:.1f} cores"
+    share = max(0.01, UTILIZATION / sizing.cores)
+    return f"{step}: this load needs about {sizing.cores:.1f} cores, and one process can send {share:.0%} of it"
