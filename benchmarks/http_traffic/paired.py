@@ -28,6 +28,8 @@ from benchmarks.http_traffic.traffic import ROWS, InvalidRun, Traffic
 STARTED_USERS: Final = 300
 #: A supervisor is still working when the first requests arrive.
 _SETTLE_S: Final = 1.0
+#: A ledger's reader is tried once on the first writes, which is no cost of a write.
+_PROOF_S: Final = 3.0
 
 Side = tuple[Tool, Traffic]
 #: Our figure and the peer's, for each round.
@@ -45,7 +47,14 @@ def request_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
     with _together(sides) as runs:
         for run, (_, traffic) in zip(runs, sides, strict=True):
             run.warm_up(traffic)
+            time.sleep(_PROOF_S if traffic is _LEDGER else 0)
         return _rounds(runs, size, lambda run: run.window(size.seconds).cpu_us)
+
+
+def alone_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
+    """The same, but the sides take turns, so that each has the core and its caches to itself."""
+    once = size._replace(rounds=1)
+    return [tuple(request_cpu_us([side], once)[0][0] for side in sides) for _ in range(size.rounds)]
 
 
 def start_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
@@ -150,6 +159,9 @@ PAIRS: Final = {
     "fast-auth": _fast(Traffic("`auth=`", task="auth")),
     "fast-ledger": _fast(_LEDGER),
     "ledger": Pair("a ledger's write with our client, µs", "k6, plain POST", 0.6, [(_OURS, _LEDGER), (_K6, _K6_POST)]),
+    "ledger-alone": Pair(
+        "the same, each alone on the core, µs", "k6, plain POST", 0.6, [(_OURS, _LEDGER), (_K6, _K6_POST)], alone_cpu_us
+    ),
     "ledger-fasthttp": _ledger("FastHttpUser", _FASTHTTP),
     "ledger-httpuser": _ledger("HttpUser", _HTTPUSER),
     "recording": Pair(
