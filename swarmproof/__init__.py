@@ -220,6 +220,7 @@ def __getattr__(name: str) -> Any:
     home = _HOMES.get(name)
     if home is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    import gc
     from importlib import import_module
 
     if name == "run_plan":
@@ -227,7 +228,13 @@ def __getattr__(name: str) -> Any:
 
         if not can_supervise():
             raise ImportError(NEEDS_UNIX)
-    value = globals()[name] = getattr(import_module(f"{__name__}.{home}"), name)
+    was_collecting = gc.isenabled()
+    gc.disable()  # collections find next to nothing during imports
+    try:
+        value = globals()[name] = getattr(import_module(f"{__name__}.{home}"), name)
+    finally:
+        if was_collecting:
+            gc.enable()
     return value
 
 

@@ -20,7 +20,7 @@ from swarmproof.commands.rehearsal import TryCommand, try_
 from swarmproof.commands.worker import worker
 from swarmproof.commands.zoo.commands import app as zoo_app
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
-from swarmproof.running.api.startup import import_supervisor
+from swarmproof.running.api.startup import import_quickly, import_supervisor
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.runtime.program import Errors, run_as_program
 
@@ -126,7 +126,9 @@ def main() -> None:
 
 def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
-    if (sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan) and not {"-h", "--help"} & set(sys.argv):
+    if {"-h", "--help"} & set(sys.argv):
+        import_quickly("typer.rich_utils")
+    elif sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan:
         if sys.argv[1] in ("run", "try") and "--dry-run" not in sys.argv:
             from swarmproof.running.launcher.spare import start_spare
 

@@ -12,7 +12,7 @@ from typing import Final
 _TEMPLATES: Final = (
     *("run.html", "base.html", "macros.html", "generator.html", "page.css", "charts.js"),
     *("first_screen.html", "first_screen.js", "timeline.js", "checks.html"),
-    *("services.html", "targets.html", "ledgers.html"),
+    *("services.html", "targets.html", "ledgers.html", "services.js", "load.html", "load.js"),
 )
 
 
@@ -28,5 +28,7 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
                 templates.get_template(name)
         if is_idle():
             import_module("plotly.offline")
+        if is_idle():
+            import_module("swarmproof.workloads.ledger.checking.checker")  # that of most runs
     finally:
         gc.enable()

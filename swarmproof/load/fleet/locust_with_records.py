@@ -32,6 +32,9 @@ from swarmproof.load.fleet.startup.settings import ERROR_PREFIX, USER_SCRIPT, Se
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 
+#: Large modules that every load needs. Their import must not depend on the job's arguments or variables.
+_SPARE_IMPORTS = ("numpy.random", "asyncio", "swarmproof.report.text.lines")
+
 
 def main() -> None:
     """Run the job that the environment names, or else Locust with the arguments of the command line."""
@@ -51,7 +54,7 @@ def main() -> None:
 def _wait_as_spare() -> None:
     """Import Locust, then take the arguments, variables and log from standard input; see `running.launcher.spare`."""
     with contextlib.suppress(Exception):  # the next import raises it again, into the log
-        import_locust_quickly("numpy")
+        import_locust_quickly(*_SPARE_IMPORTS)
     if not (message := sys.stdin.buffer.read()):
         sys.exit()
     sys.argv[1:], variables, log = json.loads(message)

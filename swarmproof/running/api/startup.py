@@ -1,11 +1,9 @@
 """Imports are most of the supervisor's CPU time in a short run."""
 
 import functools
-import gc
-import os
 from importlib import import_module
 
-_THREADS = "OPENBLAS_NUM_THREADS"
+from swarmproof.core.quick_imports import importing_quickly
 
 
 def import_supervisor() -> None:
@@ -14,14 +12,5 @@ def import_supervisor() -> None:
 
 @functools.cache
 def import_quickly(module: str) -> None:
-    """Import it without garbage collections, and without numpy's unused BLAS threads, which spin when they start."""
-    was_set = _THREADS in os.environ
-    os.environ.setdefault(_THREADS, "1")
-    gc.disable()
-    try:
+    with importing_quickly():
         import_module(module)
-        gc.freeze()  # later collections, including those at exit, skip the modules
-    finally:
-        gc.enable()
-        if not was_set:  # the services under test must not inherit it
-            del os.environ[_THREADS]

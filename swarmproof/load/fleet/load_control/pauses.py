@@ -10,8 +10,11 @@ A full garbage collection visits every long-lived object of Locust, Flask and nu
 
 import gc
 import inspect
+import itertools
 
 from swarmproof.records.measurements.latency_recorder import warm_up
+
+_earlier_tests = itertools.count()
 
 
 def prepare_worker() -> None:
@@ -23,6 +26,7 @@ def prepare_worker() -> None:
 def take_pauses_now() -> None:
     """Fill `inspect`'s cache and freeze existing objects. Call it before a test's users exist; it takes about 0.1 s."""
     inspect.stack()
-    gc.unfreeze()  # what an earlier test froze may be garbage now
+    if next(_earlier_tests):  # before the first test, only modules are frozen
+        gc.unfreeze()  # what an earlier test froze may be garbage now
     gc.collect()
     gc.freeze()

@@ -30,7 +30,6 @@ from swarmproof.workloads.ledger.readers.read_writes import (
     writes_in,
 )
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
-from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
 
@@ -440,6 +439,9 @@ class LedgerFinalReader(FinalReader):
         try:
             self._proof.stop()
             if journal := Rehearsal.journal:
+                # This imports much of the judge, which would delay the start of every run.
+                from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
+
                 rehearse_reads(self._final_reads(), self._proof, self.phase, journal)
                 return
             self._poll(self._final_reads())
