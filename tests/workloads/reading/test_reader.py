@@ -6,6 +6,7 @@ import uuid
 from collections import Counter
 from contextlib import suppress
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import gevent
 import pytest
@@ -13,12 +14,12 @@ import pytest
 from swarmproof.records.histories.events import EventLog, read_events
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.workloads.ledger.readers import proof, reading
 from swarmproof.workloads.ledger.readers import reader as reader_module
-from swarmproof.workloads.ledger.readers import reading
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadError
 from swarmproof.workloads.ledger.readers.read_pages import Sample, suspected_truncation
 from swarmproof.workloads.ledger.readers.read_series import ReadSeries
-from swarmproof.workloads.ledger.readers.read_writes import Write
+from swarmproof.workloads.ledger.readers.read_writes import Write, histories_of
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot, unwritten_key
 
 SECOND = 10**9
@@ -171,6 +172,22 @@ def test_a_loss_at_the_deadline_is_confirmed_after_an_earlier_disagreement(later
         assert not read.is_closed
         read.poll()
     assert (read.is_settled, read._missing) == (True, missing)
+
+
+def test_history_is_not_read_again_while_a_proved_list_is_sampled(tmp_path, monkeypatch):
+    run, reader, searches = RunDirectory(tmp_path), reader_with(read=lambda _: REFS), []
+    log = LedgerLog(EventLog(run.events_dir / "local.msgpack", "local"), "orders")
+    log.end_write(log.begin_write(1, REFS[0]), REFS[0], "ok")
+    log.log.flush()
+    monkeypatch.setattr(proof, "histories_of", lambda *given: searches.append(given[1]) or histories_of(*given))
+    phase = Mock(run=run, environment=SimpleNamespace(parsed_options=None), load_has_ended=False)
+    proving = proof.Proof(phase, [reader], log.log)
+    with gevent.Timeout(60):
+        while len(reader.samples) < 2:
+            gevent.sleep(0.05)
+    proving.stop()
+    log.log.close()
+    assert (reader.is_proved, searches) == (True, [{"orders"}])
 
 
 @pytest.mark.parametrize(("old", "status"), [("other", "ok"), (REFS[0], "fail")])

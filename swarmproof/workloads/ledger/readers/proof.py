@@ -124,6 +124,8 @@ class Proof:
 
     def _prove_all(self, readers: list[Reader]) -> list[Reader]:
         """Returns those that need another attempt."""
+        if not readers:  # the search for their first writes would go through the whole history
+            return []
         try:
             ledgers = histories_of(self._phase.run, {reader.origin for reader in readers}, _CANDIDATES)
         except HistoryError:  # the final read reports it
