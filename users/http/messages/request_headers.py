@@ -116,13 +116,14 @@ def flatten(values: Iterable[Any]) -> tuple[tuple[str, ...], tuple[int | None, .
     for value in values:
         if value is None:
             counts.append(None)
-            continue
-        text = header_text(value)
-        lines = (text,) if isinstance(text, str) else text
-        if lines is text and not all(isinstance(line, str) for line in lines):
+        elif isinstance(text := str(value) if isinstance(value, str) else header_text(value), str):
+            texts.append(text)
+            counts.append(1)
+        elif all(isinstance(line, str) for line in text):
+            texts += text
+            counts.append(len(text))
+        else:
             raise TypeError("a header's value cannot be a list of lists")
-        texts += lines
-        counts.append(len(lines))
     return tuple(texts), tuple(counts)
 
 

@@ -208,8 +208,8 @@ def _recording_caller(caller: FrameType | None) -> str:
     for _ in range(_CALLERS_SEARCHED):
         if caller is None:
             break
-        if caller.f_code.co_qualname in _RECORDING_CALLERS:
-            return caller.f_code.co_qualname
+        if (name := caller.f_code.co_qualname) in _RECORDING_CALLERS:  # each use of `f_code` calls audit hooks
+            return name
         caller = caller.f_back
     return ""
 
