@@ -65,7 +65,7 @@ def post(user: "Shopper", ref: str = "") -> None:
 def ledger(user: "Shopper") -> None:
     with orders.write() as ref:
         post(user, ref)
-    if len(first_refs) < 1_000:
+    if len(first_refs) < 2_000:
         first_refs.append(str(ref))
 
 
