@@ -26,8 +26,18 @@ pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("python_image")]
 ROLES = ROOT / "deploy" / "kubernetes"
 SECRET = "zQ8-vault-Xk29fLw"
 LOCUSTFILE = """\
-import time
-from locust import HttpUser, constant, task
+import contextlib, time
+import requests
+from locust import HttpUser, constant, events, task
+
+@events.test_start.add_listener
+def wait_for_route(environment, **_):
+    # On a busy node, the first connections through a new relay can take longer than the baseline.
+    for _ in range(30):
+        with contextlib.suppress(requests.RequestException):
+            requests.get(environment.host, timeout=1)
+            return
+        time.sleep(0.2)
 
 class Buyer(HttpUser):
     wait_time = constant(0.1)
