@@ -45,7 +45,8 @@ class PlanContext(NamedTuple):
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":
         """Restore a context from its JSON form, in which the ports of `links` have become strings."""
         addresses, has_end, links, *others = fields
-        return cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)
+        context = cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)
+        return context._replace(portless_targets=tuple(context.portless_targets))
 
 
 @dataclass(frozen=True)
