@@ -14,7 +14,12 @@ from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import process_with, wait_until
 from tests.support.verdicts import assert_exit
 
-SHORTER = {'run_time = "20s"': 'run_time = "8s"', 'at = "10s"': 'at = "4s"'}
+#: Without a run time, the load outlasts the restart, however long that takes.
+SHORTER = {
+    'run_time = "20s"': 'max_lateness = "120s"',
+    "[load]": "[evidence]\nrecovery_within_s = 5\n[load]",
+    'at = "10s"': 'at = "4s"',
+}
 VERDICTS = {"redis-power": "invalid", "redis-power-safe": "valid"}
 
 
