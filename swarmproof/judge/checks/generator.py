@@ -139,7 +139,8 @@ def _missed_arrivals(case: "Case", text: str) -> Message:
     """Arrivals are missed for lack of CPU time or of users. If neither explains it, the kind's remedy applies."""
     sizing = size_load(case.info.load, case.latency)
     for_users = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
-    return Message(text, for_users if sizing.users else advice_on_processes(sizing, case.info), details=text)
+    lacks_users = sizing.users and not case.faults  # an outage occupies any number of users
+    return Message(text, for_users if lacks_users else advice_on_processes(sizing, case.info), details=text)
 
 
 def _lag(case: "Case") -> Iterator[Observation]:
