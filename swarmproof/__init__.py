@@ -220,21 +220,17 @@ def __getattr__(name: str) -> Any:
     home = _HOMES.get(name)
     if home is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    import gc
     from importlib import import_module
+
+    from swarmproof.core.quick_imports import without_collections
 
     if name == "run_plan":
         from swarmproof.targets.runtime.platform_support import NEEDS_UNIX, can_supervise
 
         if not can_supervise():
             raise ImportError(NEEDS_UNIX)
-    was_collecting = gc.isenabled()
-    gc.disable()  # collections find next to nothing during imports
-    try:
+    with without_collections():
         value = globals()[name] = getattr(import_module(f"{__name__}.{home}"), name)
-    finally:
-        if was_collecting:
-            gc.enable()
     return value
 
 

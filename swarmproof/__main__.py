@@ -4,6 +4,7 @@ import gc
 import sys
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.core.quick_imports import without_collections
 from swarmproof.targets.runtime.platform_support import NEEDS_UNIX, can_supervise
 
 
@@ -12,11 +13,10 @@ def main() -> None:
         print(f"error: {NEEDS_UNIX}", file=sys.stderr)
         sys.exit(EXIT_HARNESS)
     # Modules are never garbage: looking for it among them, while they load and at exit, is a tenth of `--help`.
-    gc.disable()
-    from swarmproof.commands.cli import main as run_command
+    with without_collections():
+        from swarmproof.commands.cli import main as run_command
 
-    gc.freeze()
-    gc.enable()
+        gc.freeze()
     run_command()
 
 

@@ -9,6 +9,18 @@ _THREADS = "OPENBLAS_NUM_THREADS"
 
 
 @contextmanager
+def without_collections() -> Iterator[None]:
+    """Suspend garbage collections, which find next to nothing during imports."""
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_collecting:
+            gc.enable()
+
+
+@contextmanager
 def importing_quickly() -> Iterator[None]:
     """Import without garbage collections, and without numpy's unused BLAS threads, which spin when they start.
 
@@ -16,11 +28,10 @@ def importing_quickly() -> Iterator[None]:
     """
     was_set = _THREADS in os.environ
     os.environ.setdefault(_THREADS, "1")
-    gc.disable()
     try:
-        yield
-        gc.freeze()  # later collections, including those at exit, skip the modules
+        with without_collections():
+            yield
+            gc.freeze()  # later collections, including those at exit, skip the modules
     finally:
-        gc.enable()
         if not was_set:  # the services under test must not inherit it
             del os.environ[_THREADS]

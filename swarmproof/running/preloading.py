@@ -3,10 +3,11 @@
 That takes about half a second, which would otherwise be added to every run.
 """
 
-import gc
 from collections.abc import Callable
 from importlib import import_module
 from typing import Final
+
+from swarmproof.core.quick_imports import without_collections
 
 #: The templates that the report of nearly every run needs.
 _TEMPLATES: Final = (
@@ -18,8 +19,7 @@ _TEMPLATES: Final = (
 
 def preload_conclusion(is_idle: Callable[[], bool]) -> None:
     """Import the conclusion, and prepare its report for as long as `is_idle()`: the load must not be disturbed."""
-    gc.disable()
-    try:
+    with without_collections():
         import_module("swarmproof.report.conclusion")
         import_module("swarmproof.records.measurements.hlog")
         templates = import_module("swarmproof.report.pages.page").TEMPLATES
@@ -30,5 +30,3 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
             import_module("plotly.offline")
         if is_idle():
             import_module("swarmproof.workloads.ledger.checking.checker")  # that of most runs
-    finally:
-        gc.enable()

@@ -7,6 +7,7 @@ from functools import cache
 from importlib import import_module, metadata
 from typing import Any
 
+from swarmproof.core.quick_imports import without_collections
 from swarmproof.load.locust_adapter.patches import Function, around, unwrap, wrap
 
 
@@ -19,8 +20,7 @@ def import_locust_quickly(*modules: str) -> None:
     find: Any = metadata.entry_points
     find_all = cache(find)
     wrap(metadata, "entry_points", lambda _: lambda **wanted: find_all().select(**wanted) if wanted else find())
-    gc.disable()
-    try:
+    with without_collections():
         try:
             import_module("locust")
         finally:
@@ -28,8 +28,6 @@ def import_locust_quickly(*modules: str) -> None:
         for module in ("locust.main", *modules):
             import_module(module)
         gc.freeze()
-    finally:
-        gc.enable()
 
 
 def load_without_working_directory() -> None:
