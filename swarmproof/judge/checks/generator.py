@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_arrivals
-from swarmproof.judge.checks.load.sizing import advice_on_processes, size_load
+from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes, size_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
@@ -23,7 +23,6 @@ from swarmproof.judge.kinds import (
 from swarmproof.judge.verdict import VALID, Examined, grouped
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
-from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -65,13 +64,16 @@ def assess(case: "Case") -> Assessment | None:
     lost, dropped, lag_s = load.lost_workers, load.dropped or 0, load.hub_lag_p99_s
     evidence: dict[str, Any] = {"lost_workers": len(lost), "dropped": dropped, "hub_lag_p99_s": lag_s}
     evidence |= load.generator_figures()
+    sizing = size_load(load, case.latency, has_faults=bool(case.faults))
     troubles = _shortages(case, evidence)
     if dropped > 0:
         troubles.append(
-            _missed_arrivals(case, f"the generator dropped {dropped} arrivals that it could not issue in time")
+            _missed_arrivals(
+                case.info, sizing, f"the generator dropped {dropped} arrivals that it could not issue in time"
+            )
         )
     if load.rate_counts == TASKS:
-        troubles += _of_tasks(case)
+        troubles += _of_tasks(case, sizing)
     if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
         troubles.append(
             Message(
@@ -111,7 +113,8 @@ def assess(case: "Case") -> Assessment | None:
     if advice := load.generator_advice:
         reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
-    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *_lag(case), *found)
+    lag = _lag(case.info, sizing)
+    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *lag, *found)
     finding = Finding.of(NAME, VALID, reason)
     result = Assessment(NAME, [finding], evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return apply_rulings(result, Accounting(case).rule_on(observations))
@@ -123,8 +126,7 @@ def was_held_up(load: LoadInfo) -> bool:
     return load.generator_cpu_share is not None and load.generator_cpu_share < IDLE_CPU_SHARE and not is_throttled
 
 
-def remedy_for_lag(info: RunInfo, latency: LatencyStore | None) -> str:
-    sizing = size_load(info.load, latency)
+def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
     for_processes = advice_on_processes(sizing, info)
     if was_held_up(info.load):
         return f"{REMEDY_IF_HELD_UP}; then {for_processes}" if for_processes else REMEDY_IF_HELD_UP
@@ -135,36 +137,36 @@ def remedy_for_lag(info: RunInfo, latency: LatencyStore | None) -> str:
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
 
 
-def _missed_arrivals(case: "Case", text: str) -> Message:
+def _missed_arrivals(info: RunInfo, sizing: Sizing, text: str) -> Message:
     """Arrivals are missed for lack of CPU time or of users. If neither explains it, the kind's remedy applies."""
-    sizing = size_load(case.info.load, case.latency)
     for_users = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
-    lacks_users = sizing.users and not case.faults  # an outage occupies any number of users
-    return Message(text, for_users if lacks_users else advice_on_processes(sizing, case.info), details=text)
+    return Message(text, for_users if sizing.users else advice_on_processes(sizing, info), details=text)
 
 
-def _lag(case: "Case") -> Iterator[Observation]:
-    load = case.info.load
+def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
+    load = info.load
     if (lag_s := load.hub_lag_p99_s or 0.0) > MAX_HUB_LAG_S:
         why = f"its event loop woke up to {lag_s:.2f} s late"
         if was_held_up(load):
             used = f"it used only {load.generator_cpu_share:.0%} of a core"
             why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
         text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
-        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(case.info, case.latency))
+        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(info, sizing))
 
 
 def _some(paths: Sequence[str]) -> str:
     return ", ".join(paths[:_PATHS_NAMED]) + (" and more" if len(paths) > _PATHS_NAMED else "")
 
 
-def _of_tasks(case: "Case") -> Iterator[Message]:
+def _of_tasks(case: "Case", sizing: Sizing) -> Iterator[Message]:
     """Describe each way in which the lateness of tasks is missing from the response times."""
     load = case.info.load
     issued, unissued = load.issued or 0, load.unissued or 0
     length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
     if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * _MAX_BACKLOG_S):
-        yield _missed_arrivals(case, f"{grouped(unissued)} tasks were due and had no free user when the load ended")
+        yield _missed_arrivals(
+            case.info, sizing, f"{grouped(unissued)} tasks were due and had no free user when the load ended"
+        )
     if (load.tasks_without_request or 0) >= issued:
         text = f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
         yield Message(text, SEE_REQUESTS, details=text)

@@ -5,7 +5,6 @@ therefore never an outage. It is not even reported if the run recorded that nobo
 every script with phases, think times or a load shape would leave its `recovery` limit unknown.
 """
 
-import contextlib
 import heapq
 from bisect import bisect_left
 from collections.abc import Sequence
@@ -22,7 +21,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.evidence import CONNECTS, USERS_ASLEEP, USERS_ENDED, USERS_QUIET, USERS_STARTED
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.measurements.roles import Role, is_http
-from swarmproof.records.rates import Stages, parse_stages, rate_at
+from swarmproof.records.rates import rate_at
 
 #: The rate before a silence is that of so many seconds.
 _RECENT_S: Final = 10
@@ -56,9 +55,7 @@ class Demand:
         started, ended = self._activity[USERS_STARTED], self._activity[USERS_ENDED]
         seconds = range(min(started, default=int(end_s)), int(end_s))
         self._running = dict(zip(seconds, accumulate(started[at_s] - ended[at_s] for at_s in seconds), strict=True))
-        self._stages: Stages = ()
-        with contextlib.suppress(ValueError):
-            self._stages = parse_stages(load.rate)
+        self._stages = load.stages
 
     def gaps(self, line: Availability) -> list[Gap]:
         """Return the gaps between a name's requests, and after the last, that its earlier pauses do not explain."""

@@ -266,6 +266,14 @@ class Evidence:
         elif last_failure_ns:
             raised.add_delayed(last_failure_ns // NS_PER_S, 1, (time.monotonic_ns() - last_failure_ns) / NS_PER_S)
 
+    def mean_task_s(self, seconds: range | None = None) -> float:
+        """Return the mean duration of the tasks that ended, by default in any second; 0 without a rate of tasks."""
+        time_us, ended = (
+            counts.total() if seconds is None else sum(counts[second] for second in seconds)
+            for counts in (self.activity[TASK_US], self.activity[TASKS_ENDED])
+        )
+        return time_us / 1e6 / max(1, ended)
+
     def raised_calls(self, *failures: CallFailure) -> Counter[int]:
         """Count, by monotonic second, the calls that raised an exception in one of these ways."""
         return sum((raised.calls_by_second(failures) for raised in self.raised.values()), Counter())

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.rates import Stages, parse_stages
 from swarmproof.records.storage.json_record import EMPTY, NULL, JsonRecord
 
 LOST_WORKERS_TOLERANCE: Final = "lost-workers"
@@ -222,6 +223,14 @@ class LoadInfo(JsonRecord):
     def is_open(self) -> bool:
         """Whether requests arrived on a schedule instead of following the previous reply."""
         return bool(self.rate or self.due)
+
+    @property
+    def stages(self) -> Stages:
+        """The stages of `rate`; none in a closed load, or if the text is damaged."""
+        try:
+            return parse_stages(self.rate)
+        except ValueError:
+            return ()
 
     @property
     def measured_lagged_seconds(self) -> list[int]:

@@ -12,7 +12,7 @@ from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.measurements.during import TimesDuring, periods_of, times_during
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.rates import parse_stages, rate_at
+from swarmproof.records.rates import rate_at
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.progress import ProgressLine
 from swarmproof.records.steps import tracked
@@ -53,9 +53,7 @@ def zero_of(contents: Contents) -> float:
 
 def arrivals(contents: Contents) -> dict[str, list[float]]:
     """Return the arrivals per second that an open load ``offered`` and ``dropped`` at times ``t``; else {}."""
-    try:
-        stages = parse_stages(contents.info.load.rate)
-    except ValueError:
+    if not (stages := contents.info.load.stages):
         return {}
     lines = map(ProgressLine.from_json, contents.progress)
     totals = [

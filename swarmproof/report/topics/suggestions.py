@@ -8,7 +8,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import see_failures
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
-from swarmproof.judge.checks.load.sizing import Sizing, size_load
+from swarmproof.judge.checks.load.sizing import size_load
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
@@ -30,10 +30,11 @@ def suggestion(contents: Contents, decision: Decision) -> str:
             f"for more than one task per user, shorten the wait_time (in seconds) of {name_some(names)}, or run longer"
         )
     info, latency = contents.info, contents.with_warm_up or contents.latency
+    sizing = size_load(info.load, latency, has_faults=bool(contents.faults))
     # Users without think time are meant to keep the generator at its limit.
-    sizing = size_load(info.load, latency) if info.load.generator_advice else Sizing()
-    if was_often_overloaded(contents) or (sizing.processes and math.isfinite(sizing.cores)):
-        return f"for reliable response times, {remedy_for_lag(info, latency)}"
+    lacks_processes = info.load.generator_advice and sizing.processes and math.isfinite(sizing.cores)
+    if was_often_overloaded(contents) or lacks_processes:
+        return f"for reliable response times, {remedy_for_lag(info, sizing)}"
     return "; ".join([_for_failures(contents), *_unasked(contents, decision)])
 
 

@@ -7,6 +7,7 @@ import re
 import pytest
 
 from swarmproof.judge.checks.load.sizing import UTILIZATION, Sizing, advice_on_processes, size_load
+from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info
@@ -65,7 +66,7 @@ def test_the_advised_users_reach_the_rate(tmp_path):
     assert_exit(done, tmp_path, 0)
 
 
-def sized(account=(), others=(), **load):
+def sized(account=(), others=(), has_faults=False, **load):
     """100 users have sent 1,000 requests of 10 ms, with 1 s of CPU time."""
     recorder, store = LatencyRecorder(), LatencyStore()
     for at_ns in range(10**9, 10**9 + 1000):
@@ -74,7 +75,9 @@ def sized(account=(), others=(), **load):
     store.add(recorder.take())
     plain = {"users": {1: [100, 100]}, "tasks": {"get": 500}, "requests": {"GET /": [1000, 0, 0, 0]}, **dict(account)}
     store.evidence.load.add({"Visitor": plain, **dict(others)})
-    return size_load(LoadInfo(**{"generator_cpu_s": 1.0, "generator_processes": 1, "target_users": 100} | load), store)
+    store.evidence.add({"activity": {TASK_US: {1: 10**5, 2: 3 * 10**5}, TASKS_ENDED: {1: 1, 2: 3}}})
+    info = LoadInfo(**{"generator_cpu_s": 1.0, "generator_processes": 1, "target_users": 100} | load)
+    return size_load(info, store, has_faults=has_faults)
 
 
 @pytest.mark.parametrize(
@@ -92,6 +95,10 @@ def sized(account=(), others=(), **load):
         ({}, {"generator_cpu_share": 0.4, "hub_lag_p99_s": 0.5}, Sizing(math.inf)),
         ({}, {"rate": "0..3000 in 9s, 10", "issued": 1000}, Sizing(3, 5)),
         ({}, {"rate": "500", "issued": 1000, "target_users": 2}, Sizing(0.5, users=8)),
+        ({}, {"rate": "500", "issued": 1000, "target_users": 2, "rate_counts": "tasks"}, Sizing(0.5, users=72)),
+        ({}, {"rate": "500", "issued": 1000, "target_users": 2, "has_faults": True}, Sizing(0.5)),
+        ({}, {"rate": "3000", "issued": 1000, "has_faults": True}, Sizing(3, 5)),
+        ({}, {"rate": "5?0", "issued": 1000}, Sizing()),
         ({"think_s": 40}, {"generator_cpu_s": 0.0}, Sizing()),
     ],
 )
@@ -110,3 +117,8 @@ def test_the_need_is_extrapolated_from_the_work_done(account, load, expected):
 )
 def test_the_advice_has_the_options_of_the_command_in_use(info, options):
     assert re.findall(r"--[a-z-]+(?: \d+)?", advice_on_processes(Sizing(2, 3), RunInfo.from_json(info))) == options
+
+
+@pytest.mark.parametrize(("cores", "shares"), [(2, ["35%"]), (7, ["10%"]), (500, ["1%"]), (math.inf, [])])
+def test_the_advice_has_the_share_of_the_load_that_one_process_can_send(cores, shares):
+    assert re.findall(r"\d+%", advice_on_processes(Sizing(cores, 3), RunInfo())) == shares

@@ -1,6 +1,5 @@
 """Observations on how much of the planned load ran: early ends, blocked users, and periods without responses."""
 
-import contextlib
 from collections.abc import Iterator
 from typing import Final
 
@@ -12,7 +11,6 @@ from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, lo
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.evidence import QUITS
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.rates import parse_stages
 from swarmproof.records.run.load_kinds import ABORTED_LOAD, BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import BY_HAND, SCRIPT
@@ -63,8 +61,7 @@ def _cut_stages(case: Case) -> str:
     load = case.info.load
     if not load.run_time_s or load.aborted:
         return ""
-    with contextlib.suppress(ValueError):  # a closed load has no rate
-        stages = parse_stages(load.rate)
+    if stages := load.stages:
         stages_s = round(sum(stage.duration_s or 0 for stage in stages), 3)
         has_open_end = stages[-1].duration_s is None and stages[-1].first_per_s > 0
         if stages_s > load.run_time_s or (stages_s == load.run_time_s and has_open_end):

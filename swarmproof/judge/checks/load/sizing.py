@@ -6,11 +6,9 @@ The CPU time of the work that was done is extrapolated to the work that was aske
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.measurements.offered import TASKS
-from swarmproof.records.rates import parse_stages
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine, RunInfo
 
@@ -34,16 +32,19 @@ class Sizing(NamedTuple):
     fits_with_fast_requests: bool = False
 
 
-def size_load(load: LoadInfo, latency: LatencyStore | None) -> Sizing:
+def size_load(load: LoadInfo, latency: LatencyStore | None, *, has_faults: bool = False) -> Sizing:
     """Runs of releases up to 0.3.0 lack the CPU time, and get an empty result."""
     if latency is None or not load.generator_cpu_s or not (requests := sum(latency.measured().outcomes())):
         return Sizing()
     had, users = max(1, load.generator_processes - len(load.lost_workers)), 0
     is_full_throttle = False
     if load.rate and load.issued:
-        peak = max(max(stage.first_per_s, stage.last_per_s) for stage in parse_stages(load.rate))
+        if not (stages := load.stages):
+            return Sizing()
+        peak = max(max(stage.first_per_s, stage.last_per_s) for stage in stages)
         rate = peak * sum(latency.outcomes()) / load.issued
-        users = math.ceil(peak * _arrival_s(load, latency) / UTILIZATION)
+        if not has_faults:  # an outage occupies any number of users
+            users = math.ceil(peak * _arrival_s(load, latency) / UTILIZATION)
     else:
         rates = [_request_rate(account, latency) for account in latency.evidence.load.classes.values()]
         rate, is_full_throttle = sum(filter(math.isfinite, rates)), math.inf in rates
@@ -80,8 +81,7 @@ def _quickest_s(latency: LatencyStore, name: str) -> float:
 def _arrival_s(load: LoadInfo, latency: LatencyStore) -> float:
     """Return for how long an arrival occupies its user, on average."""
     if load.rate_counts == TASKS:
-        activity = latency.evidence.activity
-        return activity[TASK_US].total() / 1e6 / max(1, activity[TASKS_ENDED].total())
+        return latency.evidence.mean_task_s()
     times = latency.histogram(kind=SERVICE)
     return times.sum_us / 1e6 / max(1, times.total)
 

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from swarmproof.judge.checks.performance.limit_names import find_request
 from swarmproof.judge.checks.performance.limits import Limit
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
-from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED
+from swarmproof.records.measurements.evidence import TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
@@ -77,7 +77,7 @@ class Window:
 
     def task_s(self) -> float:
         """The mean duration of the tasks that ended; 0 unless the rate counts tasks."""
-        return sum(self._activity(TASK_US)) / 1e6 / max(1, sum(self._activity(TASKS_ENDED)))
+        return self.store.evidence.mean_task_s(range(self.start, self.end))
 
     def throughput(self, unit: str = REQUESTS) -> tuple[float, float]:
         """Successful requests or started tasks per second, and the standard error of that."""
