@@ -50,3 +50,9 @@ def test_no_finding_means_no_line(load: dict[str, Any]) -> None:
 
 def test_advice_is_a_line_of_its_own() -> None:
     assert generator_lines({**HEALTHY, "generator_advice": "spread the users"})[1:] == ["spread the users"]
+
+
+@pytest.mark.parametrize(("lagged", "lengths"), [(range(100, 114), ["12"]), ([112, 113], ["1"]), ([113], [])])
+def test_an_overload_is_no_longer_than_the_load(lagged: Any, lengths: list[str]) -> None:
+    load = {"start_ns": 100_500 * 10**6, "end_ns": 112_800 * 10**6, "lagged_seconds": list(lagged)}
+    assert [re.findall(r"\d+", line)[0] for line in generator_lines(load)] == lengths

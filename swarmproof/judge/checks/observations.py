@@ -26,6 +26,8 @@ NAME: Final = "observations"
 
 #: If more requests than this fail, the result says so even if faults explain them all.
 _MOST: Final = 0.5
+#: A fault explains failures until its recovery deadline, however short the outage was.
+_OUTSIDE: Final = "outside the faults and the time allowed for recovery"
 
 
 def assess(case: Case) -> Assessment | None:
@@ -75,7 +77,7 @@ def failed_requests(case: Case) -> Iterator[Observation]:
         text = f"{plural(count, 'request')} failed in test_start or test_stop"
         yield Observation(FAILED_REQUESTS, "", text, next_step=_step_for(list(filter(failed_apart.get, failed_apart))))
     if refused := _outside_faults(case.latency, [name for name in attempts if name not in limited], accounting):
-        where = " outside the faults" if accounting.windows else ""
+        where = f" {_OUTSIDE}" if accounting.windows else ""
         yield Observation(FAILED_REQUESTS, "", f"{plural(refused, 'connection attempt')} failed{where}")
     if None in limited:
         return
@@ -88,7 +90,7 @@ def failed_requests(case: Case) -> Iterator[Observation]:
         text = f"{grouped(failed)} of {grouped(total)} requests failed (all during faults, but over half of the load)"
         yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")
     elif outside > 0:
-        text = f"{grouped(outside)} of {grouped(total)} requests failed outside the faults"
+        text = f"{grouped(outside)} of {grouped(total)} requests failed {_OUTSIDE}"
         if failed > total * _MOST or failed == outside:
             text = f"{grouped(failed)} of {grouped(total)} requests failed"
         text += f", and {grouped(in_warm_up)} in the warm-up" if in_warm_up > 0 else ""

@@ -58,6 +58,8 @@ class ClassAccount:
     waiting: Counter[int] = field(default_factory=Counter)
     #: Includes the users with which Locust replaced others.
     started: int = 0
+    #: The users that were still in `on_start` when the load ended.
+    in_on_start: int = 0
     #: The users that were still in the think time after their first task when the load ended.
     in_first_think_time: int = 0
     #: The sum of the think times that `wait_time` asked for.
@@ -103,6 +105,7 @@ class ClassAccount:
             "users": {second: [asked, self.running[second]] for second, asked in self.asked.items()},
             "waiting": dict(self.waiting),
             "started": self.started,
+            "in_on_start": self.in_on_start,
             "in_first_think_time": self.in_first_think_time,
             "think_s": self.think_s,
             "pacing_s": self.pacing_s,
@@ -127,6 +130,7 @@ class ClassAccount:
         for second, count in plain.get("waiting", {}).items():
             self.waiting[int(second) + shift_s] += int(count)
         self.started += int(plain.get("started", 0))
+        self.in_on_start += int(plain.get("in_on_start", 0))
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))
         self.think_s += float(plain.get("think_s", 0))
         self.pacing_s = float(plain.get("pacing_s", self.pacing_s))

@@ -3,6 +3,7 @@
 Times that end in `_ns` are of the monotonic clock; `start_time` and `end_time` are seconds since the epoch.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -236,7 +237,8 @@ class LoadInfo(JsonRecord):
     def measured_lagged_seconds(self) -> list[int]:
         """Those of `lagged_seconds` that reach into the measured period."""
         begin_ns = self.warm_up_end_ns or self.start_ns or 0
-        return [second for second in self.lagged_seconds if second >= begin_ns // NS_PER_S]
+        end_s = self.end_ns / NS_PER_S if self.end_ns else math.inf
+        return [second for second in self.lagged_seconds if begin_ns // NS_PER_S <= second < end_s]
 
     def generator_figures(self) -> dict[str, Any]:
         """Return the stored figures that show whether the generator kept up, as evidence for the verdict."""

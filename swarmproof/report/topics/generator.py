@@ -60,13 +60,15 @@ def busy_seconds_text(load: LoadInfo) -> str:
     lagged, start_ns = load.measured_lagged_seconds, load.start_ns
     if not lagged:
         return ""
-    which = ""
+    which, length_s = "", len(lagged)
     if start_ns is not None:
+        if load.end_ns:  # the load covers only a part of its first and its last second
+            length_s = min(length_s, max(1, round((load.end_ns - start_ns) / 1e9)))
         named = ", ".join(f"{max(0, second - start_ns // 1_000_000_000)} s" for second in lagged[:_SECONDS_NAMED])
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
     whose = "that second" if len(lagged) == 1 else "those seconds"
     state = "held up" if was_held_up(load) else "overloaded"
-    return f"the generator was {state} for {some(len(lagged), 'second')}{which}: latencies in {whose} are unreliable"
+    return f"the generator was {state} for {some(length_s, 'second')}{which}: latencies in {whose} are unreliable"
 
 
 def arrivals_text(load: dict[str, Any]) -> str:

@@ -8,7 +8,7 @@ from functools import cached_property
 from swarmproof.core.listing import name_some
 from swarmproof.judge.checks.load.deviations import surplus_arrivals, user_deviations
 from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
-from swarmproof.judge.verdict import plural
+from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
 from swarmproof.records.measurements.roles import Role
@@ -143,6 +143,8 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     text = plural(min(users, load.target_users or users), "user")
     if classes[1:]:
         text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
+    if starting := sum(user_class.recorded.in_on_start for user_class in active if not user_class.is_holding):
+        text += f" ({grouped(starting)} still in on_start at the end)"
     tasks = sum(sum(user_class.tasks_run.values()) for user_class in active)
     text += f" ran {plural(tasks, 'task')}" if tasks else " started"
     if workers:

@@ -15,6 +15,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.recording.script_endings import is_error
 from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
@@ -62,6 +63,8 @@ class UserCensus:
         for greenlet in self._environment.runner.user_greenlets if self._is_loading else ():
             if (life := life_of(greenlet)) and life.tasks == 1 and is_between_tasks(greenlet):
                 recorder.evidence.load.classes[life.class_name].in_first_think_time += 1
+            elif life and not life.tasks and is_in_on_start(greenlet):
+                recorder.evidence.load.classes[life.class_name].in_on_start += 1
         self._is_loading = False
 
     def _count_users(self, end_s: int) -> None:

@@ -15,7 +15,7 @@ from swarmproof.load.own_options import PREFIX, is_own
 _MARK: Final = "--plan-options="
 _BOOLEANS: Final = {"true": True, "false": False}
 #: Options that exist only if the locustfile has one of swarmproof's user classes.
-OF_OUR_USERS: Final = ("engine", "depth", "receive-times", "breaker", "timeout")
+OF_OUR_USERS: Final = ("engine", "depth", "receive-times", "breaker", "timeout", "tls-ca")
 UNRECOGNIZED: Final = "unrecognized arguments: "
 
 
@@ -85,6 +85,11 @@ def why_unrecognized(message: str) -> str | None:
     message = message.replace(PREFIX, "--")
     names = [word.partition("=")[0] for word in message.removeprefix(UNRECOGNIZED).split() if word.startswith("--")]
     ours = [name for name in names if name[2:] in OF_OUR_USERS]
+    if "--tls-ca" in ours:
+        return (
+            "--tls-ca is for swarmproof's own users, and this locustfile has none; in an HttpUser, set "
+            "`self.client.verify` to the file in on_start; for a FastHttpUser, import that class from swarmproof"
+        )
     if ours:
         return (
             f"{ours[0]} is for swarmproof's own users, and this locustfile has none; for HTTP, write `from swarmproof "
