@@ -18,6 +18,7 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.claims import KEYS, LINEARIZABLE
 from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
@@ -26,7 +27,7 @@ from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
-from swarmproof.report.topics.clients import clients_text
+from swarmproof.report.topics.clients import clients_text, reply_checks_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
 from swarmproof.report.topics.next_steps import completed
@@ -171,8 +172,10 @@ class _Writer:
             for finding in (passes[name] for name in claim.checks if name in passes):
                 others = len(self._stored.ledgers) - 1
                 more = f"; {some(others, 'more ledger')} passed too" if others > 0 else ""
+                if (claim.workload, claim.claim) == (KEYS, LINEARIZABLE):
+                    return f"the store behaved like a single copy of the data ({self._state(finding)}){more}"
                 weaker = f" (claim: {claim.claim})" if claim.claim == self._stored.claims else ""
-                return f"{self._state(finding)}{weaker if claim.stated else ' (default claim)'}{more}"
+                return f"{self._state(finding)}{weaker if claim.stated else ' (checked by default)'}{more}"
         data = self._answers[DATA]  # the first releases did not record claims
         return data.sentence if data.value is Value.YES and not self._invariants else ""
 
@@ -262,6 +265,7 @@ class _Writer:
             parts = ["sound, but too short to show the recovery" if self._is_too_short() else "sound", load]
         else:
             parts = [answer.sentence, load]
+        parts.append(reply_checks_text(self._contents))
         if omitted := len(self._result.not_checked):
             fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
             requests = [request for check in self._stored.checks for request in check.facts.unsent_requests]

@@ -18,4 +18,4 @@ def test_updates_undo_each_other_without_any_fault(tmp_path: Path) -> None:
     usual, safe = run_shorter(("galera-updates", "galera-safe"), shorter, tmp_path).values()
     assert (usual.returncode, safe.returncode) == (1, 0), usual.stdout + safe.stdout
     assert "(lost update). `innodb_snapshot_isolation = ON` is best effort" in usual.stdout
-    assert "verdict VALID   linearizable" in safe.stdout
+    assert "verdict VALID   the store behaved like a single copy" in safe.stdout

@@ -21,7 +21,7 @@ def test_only_reads_that_the_leader_answers_are_linearizable(tmp_path: Path) -> 
     direct, leader = run_shorter(("nats-direct-reads", "nats-leader-reads"), SHORTER, tmp_path).values()
     assert (direct.returncode, leader.returncode) == (1, 0), direct.stdout + leader.stdout
     assert "`allow_direct: false` is best effort" in direct.stdout
-    assert "verdict VALID   linearizable" in leader.stdout
+    assert "verdict VALID   the store behaved like a single copy" in leader.stdout
 
 
 def test_nothing_is_left_of_it_when_the_supervisor_is_killed(tmp_path: Path) -> None:

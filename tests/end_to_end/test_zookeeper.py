@@ -19,4 +19,4 @@ def test_only_reads_that_follow_a_sync_are_linearizable(tmp_path: Path) -> None:
     plain, synced = run_shorter(("zookeeper-reads", "zookeeper-sync-reads"), SHORTER, tmp_path).values()
     assert (plain.returncode, synced.returncode) == (1, 0), plain.stdout + synced.stdout
     assert "`sync before each read` is best effort" in plain.stdout
-    assert "verdict VALID   linearizable" in synced.stdout
+    assert "verdict VALID   the store behaved like a single copy" in synced.stdout

@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.judge.answers import Value, decide
+from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
@@ -203,3 +204,28 @@ def test_failures_without_a_fault_lead_to_repeated_tries(tmp_path, limits):
 def test_drops_are_not_to_be_tolerated_beside_unexplained_failures(tmp_path, kinds):
     decision = decide(Finding.of(kind, NOTED, kind) for kind in kinds)
     assert ("--tolerate drops" in suggestion(killed(tmp_path), decision)) == (FAILED_REQUESTS not in kinds)
+
+
+@pytest.mark.parametrize(
+    ("facts", "is_named"),
+    [
+        ({"compared": ["GET /"]}, True),
+        ({}, False),
+        ({"compared": ["GET /never-answered"]}, False),
+        *(({"compared": ["GET /"], fact: ["GET /"]}, False) for fact in ("unchecked", "one_way", "heard")),
+    ],
+)
+def test_checks_of_ids_and_payloads_are_named_only_if_they_were_made(tmp_path, facts, is_named):
+    contents = killed(tmp_path)
+    contents.latency.evidence.add(facts)
+    assert ("payloads" in printed(contents)) == is_named
+
+
+def test_only_a_linearizable_store_is_called_a_single_copy(valid, invalid):
+    assert ["single copy of" in summary_of(read_contents(run)).reason for run in (valid, invalid)] == [True, False]
+
+
+def test_failures_before_the_recovery_deadline_are_not_said_to_be_counted():
+    session = Session().at(CALL, range(25)).at(CALL, [2, 6, 9], FAILED, count=1)
+    (found,) = failed_requests(session.case())
+    assert (found.text.split()[0], "recovery" in found.text) == ("1", True)

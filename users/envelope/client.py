@@ -64,6 +64,7 @@ class EnvelopeClient(CallClient):
         if hurries(user):
             self.connection_class = BatchedConnection
         super().__init__(user, endpoint)
+        self.recording.compares_replies = type(self) is EnvelopeClient  # a subclass may check less
         self.recording.explain = SilenceHint(self, LAYOUT_FLAGS if self.codec == "binary" else "--codec")
 
     # -- calls -----------------------------------------------------------------------------------------------------

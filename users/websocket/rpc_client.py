@@ -56,6 +56,7 @@ class WebSocketRpcClient(MethodClient):
         # Such a subclass expects all calls to pass through `perform` and `is_right`.
         self._is_customized = self.has_own_checks or type(self).perform is not WebSocketRpcClient.perform
         super().__init__(user, endpoint)
+        self.recording.compares_replies = type(self) is WebSocketRpcClient  # a subclass may check less
         self.recording.explain = SilenceHint(self, "--dialect")
 
     # -- calls, in addition to `call` and `notify` -----------------------------------------------------------------

@@ -72,6 +72,8 @@ class Recording:
     reserves_connect = False
     #: Whether the client's calls can declare several replies.
     has_streams = False
+    #: Whether the client's operations belong in `Evidence.compared`.
+    compares_replies = False
     #: Those of the client's user, if it has one connection.
     start_requests: StartRequests | None = None
     _attempts: "Recording | None" = None
@@ -155,6 +157,8 @@ class Recording:
         request_type, row_name = recorder.names.row(self.request_type, self._shown(name), self.others)
         operation = f"{request_type} {row_name}"
         recorder.evidence.note_role(operation, self.role)
+        if self.compares_replies:
+            recorder.evidence.compared.add(operation)
         if self.start_requests is not None and self.start_requests.may_prepare:
             recorder.evidence.after_on_start.add(operation)
         return operation, request_type, row_name

@@ -185,6 +185,8 @@ class Evidence:
         self.sends: defaultdict[str, defaultdict[int, int]] = defaultdict(lambda: defaultdict(int))
         #: Operations with replies whose content neither `expect=` nor a `check` examined.
         self.unchecked: set[str] = set()
+        #: Operations whose client matches each reply by its id and, unless they are `unchecked`, checks its payload.
+        self.compared: set[str] = set()
         #: Operations with duplicate replies, whose client could have declared them with `stream=True`.
         self.possible_streams: set[str] = set()
         #: Operations whose times are the intervals between a server's own messages, not response times.
@@ -389,6 +391,7 @@ class Evidence:
             "custom",
             "one_way",
             "unchecked",
+            "compared",
             "possible_streams",
             "intervals",
             "after_on_start",
@@ -470,6 +473,7 @@ class Evidence:
         self.waits_of_script.update(map(str, taken.get("waits_of_script", ())))
         self.one_way.update(_names(taken.get("one_way", ())))
         self.possible_streams.update(_names(taken.get("possible_streams", ())))
+        self.compared.update(_names(taken.get("compared", ())))
         self.unchecked.update(_names(taken.get("unchecked", ())))
         self.intervals.update(_names(taken.get("intervals", ())))
         for where, (count, longest_s) in taken.get("blocked", {}).items():

@@ -3,6 +3,7 @@
 from functools import partial
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.answers import Value
 from swarmproof.judge.holding import only_holds
@@ -64,6 +65,19 @@ def _requests_text(contents: Contents, replies: Value) -> str:
         if contents.response_times and any(target.is_relayed for target in contents.info.targets):
             contents.response_times += " (including the relay's tunnel)"
     return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
+
+
+def reply_checks_text(contents: Contents) -> str:
+    """Name the protocols in which the id and the payload of every reply to a task were checked; "" if there is none."""
+    store, evidence = contents.latency, contents.latency.evidence
+    compared = evidence.compared - evidence.unchecked - evidence.heard
+    answered = {name for name in store.rows_in(Role.REQUEST) if store.outcomes(name)[OK]} - evidence.one_way
+    protocols = _protocols(answered) - _protocols((answered - compared) | evidence.unchecked)
+    return f"ids and payloads were checked ({name_some(sorted(protocols))})" if protocols else ""
+
+
+def _protocols(operations: set[str]) -> set[str]:
+    return {operation.partition(" ")[0] for operation in operations}
 
 
 def wrong_replies(contents: Contents) -> int:
