@@ -37,6 +37,8 @@ LOOK_EVERY_S: Final = 0.25
 # While no more than this have come from one look to the next, each is recorded alone; so many before each poll.
 FEW_IN_A_LOOK: Final = 500
 FEW: Final = 8
+# A longer backlog shows that the event loop has no idle time. It is left for the next batch, which costs less.
+MAX_BACKLOG: Final = 8 * FEW
 # Above this many in a look, they are recorded only once in each interval. Code that runs once after a sleep finds the
 # processor's caches cold, and is much slower.
 SPARSE_IN_A_LOOK: Final = 100
@@ -320,7 +322,7 @@ class Statistics:
             return
         left = FEW
         for tally in self._tallies.values():
-            if tally.returned:
+            if 0 < len(tally.returned) <= MAX_BACKLOG:
                 left -= tally.record_few(left)
         if 0 < left < FEW:  # otherwise there was nothing to record, or more is waiting
             self._next_group_ns = now_ns + self._group_interval_ns
