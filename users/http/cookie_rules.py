@@ -26,10 +26,11 @@ _RARE: Final = frozenset({"port", "discard", "commenturl"})
 class Site(dict[str, tuple[bool, bool]]):
     """An origin. For each cookie domain: whether the origin receives its cookies, and whether it may set them."""
 
-    __slots__ = ("_request", "domain", "is_secure")
+    __slots__ = ("_request", "domain", "is_secure", "root")
 
     def __init__(self, origin: str) -> None:
         self._request = Request(origin)
+        self.root = f"{origin}/"
         self.is_secure = self._request.type == "https"
         #: The domain of its cookies that name none.
         self.domain: str = _stdlib.eff_request_host(self._request)[1]

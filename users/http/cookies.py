@@ -49,9 +49,8 @@ class Cookies(CookieJar):
         #: If true, `line` need not be called.
         self.is_empty = True
         self._swept_s = 0
-        # The last request's URL, which its response need not parse again.
-        self._url = ""
-        self._place: tuple[Site | None, str] = None, ""
+        # The origin of the last URL. Most cookies apply to all of its paths, so that the next URL need not be parsed.
+        self._site: Site | None = None
 
     def set_cookie(self, cookie: Cookie) -> None:
         _header_line(f"{cookie.name}={cookie.value}")  # fail where the script makes the mistake
@@ -61,15 +60,17 @@ class Cookies(CookieJar):
 
     def line(self, url: str) -> bytes:
         """The Cookie header for this URL, with its end; b"" for none, and for no URL."""
-        if url is not self._url:
-            self._place, self._url = site_and_path(url), url
-        site, target = self._place
+        site, target = self._site, ""
+        if site is None or not url.startswith(site.root):
+            site = self._site = site_and_path(url)[0]
         if site is None or not getattr(self._policy, "has_default_rules", False):
             return self._standard_line(url) if url else b""
         now_s = time.time()
         groups: list[tuple[int, int, str]] = []  # these sort by longest path, then as in the jar
         for domain, paths in self._cookies.items():
             receives = site[domain][0]
+            if len(paths) > 1 or "/" not in paths:
+                target = target or site_and_path(url)[1]
             scanned = paths if len(paths) <= _MAX_SCANNED_PATHS else self._matching(paths, target, int(now_s))
             for path, cookies in scanned.items():
                 pairs = []
@@ -106,7 +107,7 @@ class Cookies(CookieJar):
 
     def receive(self, url: str, head: Head) -> None:
         """Keep what the response from this URL sets."""
-        site, target = self._place if url is self._url else site_and_path(url)
+        site = self._site if self._site is not None and url.startswith(self._site.root) else site_and_path(url)[0]
         if site is None or not getattr(self._policy, "has_default_rules", False) or _SET_COOKIE2(head.raw):
             self.take(url, head.fields)
             return
@@ -118,13 +119,13 @@ class Cookies(CookieJar):
                 self.take(url, head.fields)
                 return
             received.append((pair, attributes))
-        self._store(site, target, received)
+        self._store(site, url, received)
 
     def take(self, url: str, fields: Iterable[tuple[str, str]]) -> None:
         """As `receive`, by the standard library."""
         self.extract_cookies(_Response(fields), urllib.request.Request(url))  # type: ignore[arg-type]
 
-    def _store(self, site: Site, target: str, received: list[tuple[str, Attributes]]) -> None:
+    def _store(self, site: Site, url: str, received: list[tuple[str, Attributes]]) -> None:
         accepted = []  # as in the standard library, a response's deletions come first
         for pair, attributes in received:
             domain, has_initial_dot, path, is_secure, max_age_s, expires_s, is_rfc2109, comment, rest = attributes
@@ -138,7 +139,7 @@ class Cookies(CookieJar):
             cookie.domain = domain or site.domain
             cookie.domain_specified = domain != ""
             cookie.domain_initial_dot = has_initial_dot
-            cookie.path = path or target[: target.rfind("/") + is_rfc2109] or "/"
+            cookie.path = path or _default_path(url, is_rfc2109)
             cookie.path_specified = path != ""
             cookie.secure = is_secure
             cookie.expires = expires_s = expires_s if max_age_s is None else int(time.time()) + max_age_s
@@ -159,6 +160,11 @@ class Cookies(CookieJar):
                 self.set_cookie(cookie)
             else:
                 paths.setdefault(cookie.path, {})[cookie.name] = cookie
+
+
+def _default_path(url: str, keeps_slash: bool) -> str:
+    target = site_and_path(url)[1]
+    return target[: target.rfind("/") + keeps_slash] or "/"
 
 
 def _header_line(value: str) -> bytes:
