@@ -51,12 +51,6 @@ def request_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
         return _rounds(runs, size, lambda run: run.window(size.seconds).cpu_us)
 
 
-def alone_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
-    """The same, but the sides take turns, so that each has the core and its caches to itself."""
-    once = size._replace(rounds=1)
-    return [tuple(request_cpu_us([side], once)[0][0] for side in sides) for _ in range(size.rounds)]
-
-
 def start_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
     """Measure the CPU time to create a user, connect it and send its first request. The first user is left out."""
     users = 1 + size.rounds * STARTED_USERS
@@ -159,9 +153,6 @@ PAIRS: Final = {
     "fast-auth": _fast(Traffic("`auth=`", task="auth")),
     "fast-ledger": _fast(_LEDGER),
     "ledger": Pair("a ledger's write with our client, µs", "k6, plain POST", 0.6, [(_OURS, _LEDGER), (_K6, _K6_POST)]),
-    "ledger-alone": Pair(
-        "the same, each alone on the core, µs", "k6, plain POST", 0.6, [(_OURS, _LEDGER), (_K6, _K6_POST)], alone_cpu_us
-    ),
     "ledger-fasthttp": _ledger("FastHttpUser", _FASTHTTP),
     "ledger-httpuser": _ledger("HttpUser", _HTTPUSER),
     "recording": Pair(
