@@ -169,7 +169,9 @@ class CaughtResponse:
             recording, name, intended_ns, call_ns, return_ns, length, _ = self.unreported
             if self._is_counted or recording.count(name, intended_ns, call_ns, return_ns, length, self.first_byte_ns):
                 self._is_counted = True
-                if self.wire_attempts:
+                if self.wire_attempts and result is None:  # neither the script nor a check has decided anything
+                    self.wire_attempts[0].is_reported, self.wire_attempts = True, None
+                elif self.wire_attempts:
                     note_report(note_decision(self, has_raised=False), has_failed=self.error is not None)
                 return True
         if self.wire_attempts:

@@ -39,7 +39,7 @@ from swarmproof.users.http.refusals import refuse
 from swarmproof.users.http.reports import RequestReport
 from swarmproof.users.http.response import Response, ResponseContextManager, StreamedContextManager, StreamedResponse
 from swarmproof.users.http.session_state import SessionState
-from swarmproof.users.http.transport.attempts import ObservedRequest, log_unless_skipped, wants_decision
+from swarmproof.users.http.transport.attempts import exchange_observed, log_unless_skipped, wants_decision
 from swarmproof.users.http.transport.connecting import unfinished_ns
 from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.round_trips import Trip, may_repeat
@@ -165,6 +165,8 @@ class FastHttpSession(SessionState):
         except BadUrl as failure:
             template, outcome = self._nowhere(method, url), failure
         intended_ns = pace.intended()
+        if log is not None and self._departures is not None:
+            self._departures.give_way()  # only now, because other tasks may change the script's arguments
         if recording.breaker is not None and recording.refuses():
             pace.refused()
             refused = self._without_answer(Trip(template, body), RequestFailure(_BREAKER_OPEN))
@@ -181,8 +183,8 @@ class FastHttpSession(SessionState):
                 request_id = connection.next_id()
                 sent = encoder.write(template, body.data, self._cookies, request_id)
                 if is_wanted and (wire_log := log if log and log.in_block else log_unless_skipped(method, name)):
-                    observed = ObservedRequest(wire_log, template, body, name)
-                    outcome = observed.exchange(connection, request_id, sent, call)
+                    attempt = wire_log.begin_encoded(template.method, template.url, name, body.data, sent)
+                    outcome = exchange_observed(wire_log, attempt, connection, request_id, sent, call)
                 else:
                     outcome = connection.exchange(request_id, sent, call)
             except RequestFailure as failure:
@@ -209,7 +211,6 @@ class FastHttpSession(SessionState):
                     content = self._accept(template, outcome)
                 if content is not None:
                     call_ns, return_ns = call.call_ns, call.return_ns
-                    pace.returned(return_ns)
                     response: Any = ResponseContextManager() if catch_response else Response()
                     response.request_template = template
                     response.parsed_head = head
@@ -219,6 +220,9 @@ class FastHttpSession(SessionState):
                     response.sent_body = body
                     if log is not None:
                         note_response(log, before, response, catch_response, stream)
+                    if (log is not None or not head.is_plain) and self._departures is not None:
+                        self._departures.give_way()  # a plain exchange has too little code to gain from it
+                    pace.returned(return_ns)
                     if not catch_response:
                         if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
                             return response

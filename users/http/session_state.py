@@ -7,6 +7,7 @@ from typing import Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
+from swarmproof.load.timing.departures import departures_of_this_thread
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.messages.encoder import Encoder, basic_auth
 from swarmproof.users.http.messages.urls import parse_base
@@ -45,6 +46,7 @@ class SessionState(Verbs):
         self.pace = open_load.new_pace(user)
         self._environment = user.environment
         self._pool = pool
+        self._departures = departures_of_this_thread() if pool.terms.hurries else None
         self._owns_pool = owns_pool
         #: The client that sends the `engine_mix` with `--engine`.
         self.fixed: Any = None

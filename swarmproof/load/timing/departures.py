@@ -15,7 +15,7 @@ from time import monotonic_ns
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from gevent import get_hub
+from gevent import get_hub, getcurrent
 
 from swarmproof.load.connections.call import Call
 
@@ -35,6 +35,8 @@ class Departures:
         #: Connections that keep their requests in order themselves, and send them in `flush`.
         self.unflushed: list[Any] = []
         self.is_due = False
+        #: The event loop's greenlet, while it is in `go_on`.
+        self._hub: Any = None
 
     def soon(self) -> None:
         """All this happens before the loop looks at its descriptors again."""
@@ -45,13 +47,28 @@ class Departures:
         """Forget a request that has ended before leaving, which could otherwise leave on the next connection."""
         self.waiting[:] = [entry for entry in self.waiting if entry[2] is not call]
 
-    def go_on(self) -> None:
+    def give_way(self) -> None:
+        """Let the other tasks of this round reach the same step, while its code is in the processor's caches.
+
+        The event loop does not run meanwhile, so no timeout or stop can intervene. No request leaves later.
+        """
         woken = self.woken
+        if woken and self._hub is not None and (current := getcurrent()).parent is self._hub:
+            woken.append(current)
+            try:
+                woken.popleft().switch()
+            except BaseException:
+                if current in woken:
+                    woken.remove(current)
+                raise
+
+    def go_on(self) -> None:
+        woken, self._hub = self.woken, getcurrent()
         try:
             while woken:
                 woken.popleft().switch()
         finally:
-            self.is_due = False
+            self.is_due, self._hub = False, None
             if woken:  # one has raised into the event loop, which tells it: the others' turn is still to come
                 self.soon()
             self._leave()

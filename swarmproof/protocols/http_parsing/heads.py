@@ -51,6 +51,7 @@ _ORDINARY: Final = re.compile(
 ).match
 _FIELDS: Final = re.compile(r"\n([^:]++):[ \t]*+([^\r]*+)").findall
 _STATUS: Final = {b"%d" % status: status for status in range(200, 600)}
+_CODINGS: Final = {coding.encode(): coding for coding in ("gzip", "deflate", "br", "zstd")}
 _REASON_AT: Final = len("HTTP/1.1 200 ")
 
 
@@ -140,7 +141,7 @@ def head_at(data: bytes) -> Head | None:
     head.end = len(raw)
     head.closes = head.says_close = closes = connection is not None and len(connection) == 5  # "close" in any case
     head.content_type = content_type or b""
-    head.encoding = content_coding(encoding.decode("latin-1")) if encoding else ""
+    head.encoding = (_CODINGS.get(encoding) or content_coding(encoding.decode("latin-1"))) if encoding else ""
     head.sets_cookies = cookie is not None
     head.echoes = () if request_id is None else (("x-request-id", request_id.decode("latin-1")),)
     if trace is not None:

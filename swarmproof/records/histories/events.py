@@ -107,6 +107,10 @@ class EventLog(RecordLog):
         self._subjects[subject] = number
         return number
 
+    def succeed(self, identity: int, note: str = "", return_ns: int | None = None) -> None:
+        """Record a success at the first attempt, without an answer or node. `note` is stored as its `error`."""
+        self._add_completion(self._packer.pack((_SHORT_COMPLETE, identity, return_ns or monotonic_ns(), note)))
+
     def complete(
         self,
         identity: int,
@@ -120,10 +124,10 @@ class EventLog(RecordLog):
     ) -> None:
         """Record the outcome, as `OperationLog.complete`; `value` is the answer. Errors: as `invoke`."""
         if value is None and node is None and status == OK and attempts == 1:
-            record = [_SHORT_COMPLETE, identity, return_ns or monotonic_ns(), error]
+            self.succeed(identity, error, return_ns)
         else:
             record = [COMPLETE, identity, status, return_ns or monotonic_ns(), value, node, attempts, error]
-        self._add_completion(self._packer.pack(record))
+            self._add_completion(self._packer.pack(record))
 
 
 def read_events(run: RunDirectory) -> Iterator[RecordedEvent]:

@@ -46,7 +46,7 @@ class Appender:
         except OSError as error:
             note_stopped(path, error_name(error))
 
-    def write(self, records: bytes) -> None:
+    def write(self, records: bytes | bytearray) -> None:
         """Append all of `records`, or nothing."""
         if self._fd < 0:
             if _unmarked:

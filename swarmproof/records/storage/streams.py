@@ -28,6 +28,7 @@ class RecordLog:
         self._file = Appender(path)
         self._buffer = bytearray()
         self._next_id = 1
+        self.on_close: list[Callable[[], None]] = []
         self._file.write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))
 
     def _add_completion(self, record: bytes) -> None:
@@ -37,11 +38,12 @@ class RecordLog:
 
     def flush(self) -> None:
         if self._buffer:
-            data = bytes(self._buffer)
-            self._buffer.clear()
+            data, self._buffer = self._buffer, bytearray()
             self._file.write(data)
 
     def close(self) -> None:
+        while self.on_close:
+            self.on_close.pop()()
         self.flush()
         self._file.close()
 

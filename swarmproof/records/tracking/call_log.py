@@ -90,19 +90,21 @@ def _publish_end(call: CallOutcome) -> None:
 class CallLog:
     """The attempts of one greenlet."""
 
+    # Each block of a ledger makes a log, so the defaults are not assigned to it.
+    in_block = has_used_http2 = False
+    #: The attempts whose 307 or 308 has not been followed yet.
+    _redirected: tuple[CallOutcome, ...] = ()
+    #: Locust's name for the request that a session is making.
+    name = ""
+    #: The `request` event that is being fired belongs to a known attempt.
+    is_reporting = False
+    #: So does the traffic on sockets.
+    is_covered = False
+
     def __init__(self) -> None:
-        self.in_block = self.has_used_http2 = False
         #: Outside a block, only the latest.
         self.calls: list[CallOutcome] = []
         self.last: CallOutcome | None = None
-        #: Those whose 307 or 308 has not been followed yet.
-        self._redirected: list[CallOutcome] = []
-        #: Locust's name for the request that a session is making.
-        self.name = ""
-        #: The `request` event that is being fired belongs to a known attempt.
-        self.is_reporting = False
-        #: So does the traffic on sockets.
-        self.is_covered = False
         #: By the id of its socket, each attempt that is followed there, and its response so far.
         self.on_wire: dict[int, tuple[CallOutcome, bytes]] = {}
 
@@ -119,24 +121,29 @@ class CallLog:
 
     def begin_http(self, method: str, url: str, *headers: object, name: str = "", body: object = b"") -> CallOutcome:
         """Add an HTTP request. It is unanswered until stated otherwise. Its body may also follow, with `add_part`."""
-        (path, query), method = split_url(url), method.upper()
         data = body if type(body) is bytes else _bytes_of(body)
-        kept = data[:MAX_BODY_BYTES]
-        call = CallOutcome(HTTP, method, path, name or self.name, monotonic_ns(), query, kept, method in READING)
+        is_searched = headers and (self.in_block or WATCHED)
+        rest = ("%s\n" * len(headers) % headers).encode("utf-8", "replace") + data if is_searched else data
+        return self.begin_encoded(method.upper(), url, name or self.name, data, rest)
+
+    def begin_encoded(self, method: str, url: str, name: str, body: bytes, message: bytes) -> CallOutcome:
+        """As `begin_http`, for a method in upper case. `message` has the body, and the headers that are known."""
+        path, query = split_url(url)
+        call = CallOutcome(HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING)
         if self._redirected:
             self._link_to_redirect(call)
         self.add(call)
-        if self.in_block or WATCHED:
-            head = url + " %s" * len(headers) % headers if headers else url
-            self._search(call, head.encode("utf-8", "replace") + b"\r\n" + data)
+        if WATCHED:
+            self._search(call, url.encode("utf-8", "replace") + b"\n" + message)
+        elif self.in_block:
+            self.examine(call, url.encode("utf-8", "replace") + b"\n" + message)
         return call
 
     def _link_to_redirect(self, call: CallOutcome) -> None:
         for hop in self._redirected:
             if hop.is_continued_by(call):
                 call.previous_hop = hop
-        if call.previous_hop:
-            self._redirected.remove(call.previous_hop)
+        self._redirected = tuple(hop for hop in self._redirected if hop is not call.previous_hop)
 
     def add_part(self, call: CallOutcome, data: object, *, is_body: bool = False) -> None:
         """Note a part of a request. Streams are left unread."""
@@ -164,7 +171,7 @@ class CallLog:
         call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
         call.delivery = ANSWERED
         if status in REPEATING and call not in self._redirected:
-            self._redirected = [*self._redirected[-_HOPS_SEARCHED:], call]
+            self._redirected = (*self._redirected[-_HOPS_SEARCHED:], call)
         if not call.ended_ns:
             call.ended_ns = monotonic_ns()
             if _ENDED in LISTENERS:

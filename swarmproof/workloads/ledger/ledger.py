@@ -116,7 +116,10 @@ class Ledger:
         until it is changed; each key of a dict is a field of its own. Errors: TypeError, ValueError.
         """
         values = None if value is _NO_VALUE else self._values_of(value, "write(value=)")
-        return Write(self.writer_for("write", is_edit=values is not None), ref, _caller(), values)
+        writer = self._writer
+        if writer is None or writer.log is None or values is not None:
+            writer = self.writer_for("write", is_edit=values is not None)
+        return Write(writer, ref, _caller(), values)
 
     def change(self, ref: object, value: object) -> Write:
         """`with ledger.change(ref, value):` records all attempts in the block as one edit of that entry.

@@ -32,6 +32,29 @@ def test_each_goes_on_once_in_the_order_of_the_replies_also_behind_one_that_rais
     assert not departures.is_due
 
 
+def test_tasks_that_give_way_take_each_step_together_before_the_loop_runs() -> None:
+    departures, steps = Departures(get_hub().loop), []
+
+    def task(name: str) -> None:
+        get_hub().switch()
+        gevent.getcurrent().kill(block=False)
+        for step in "123":
+            steps.append(name + step)
+            if name == "b" and step == "2":
+                gevent.sleep(60)
+            departures.give_way()
+
+    tasks = [gevent.spawn(task, name) for name in "abc"]
+    gevent.sleep(0)
+    departures.woken += tasks
+    gevent.spawn(departures.give_way).get(timeout=10)
+    assert steps == []  # outside a round, it does nothing
+    departures.soon()
+    gevent.joinall(tasks, timeout=10)
+    assert steps == ["a1", "b1", "c1", "a2", "b2", "c2", "a3", "c3"]
+    assert not departures.woken
+
+
 def test_a_task_that_is_interrupted_when_its_response_was_read_is_not_woken_by_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

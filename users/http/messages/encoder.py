@@ -228,18 +228,20 @@ class Encoder:
         else:  # the keys of a case-insensitive mapping may differ from the names in its items
             names = [name for name, _ in given.items()]
             values = (*[value for _, value in given.items()], authorization)
-        counts = None
+        texts, counts = values, None
         for value in values:
             if type(value) is not str:
-                values, counts = flatten(values)
-                break
+                if not isinstance(value, str):
+                    texts, counts = flatten(values)
+                    break
+                texts = tuple(map(str, values))  # a subclass, such as a ledger's ref
         key = (address, defaults, tuple(names), counts, bool(authorization))
         layout = self._layouts.get(key)
         if layout is None:
             if len(self._layouts) >= MAX_TEMPLATES:
                 self._layouts.clear()
             layout = self._layouts[key] = self._layout(*key)
-        return layout.fill(values)
+        return layout.fill(texts)
 
     def _layout(
         self,

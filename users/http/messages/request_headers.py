@@ -116,7 +116,7 @@ def flatten(values: Iterable[Any]) -> tuple[tuple[str, ...], tuple[int | None, .
     for value in values:
         if value is None:
             counts.append(None)
-        elif isinstance(text := str(value) if isinstance(value, str) else header_text(value), str):
+        elif isinstance(text := header_text(value), str):
             texts.append(text)
             counts.append(1)
         elif all(isinstance(line, str) for line in text):

@@ -6,8 +6,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.http2 import StreamRefused
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.records.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
-from swarmproof.records.tracking.call_outcomes import READING, Delivery
-from swarmproof.users.http.messages.encoder import Body, Template
+from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery
 from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.transport.connection import HttpConnection
 
@@ -22,34 +21,23 @@ def log_unless_skipped(method: str, name: object) -> CallLog | None:
     return None if skips(request_key(method, name)) else log_for(method)
 
 
-class ObservedRequest:
-    """One attempt, from before it has a connection."""
+def exchange_observed(  # noqa: PLR0917  # keywords are slower
+    log: CallLog, attempt: CallOutcome, connection: HttpConnection, request_id: Any, data: bytes, call: Call
+) -> Answer:
+    """Send an attempt that has begun in `log`, and return its response."""
+    if log.in_block:
+        attempt.peer = connection.peer
+    try:
+        answer: Answer = connection.exchange(request_id, data, call)
+    except BaseException as error:
+        fail_attempt(log, attempt, error)
+        raise
+    log.end_http(attempt, answer.head.status, answer.head.location)
+    if answer.stream is not None and log.in_block:
+        attempt.stream = answer.stream
+    return answer
 
-    __slots__ = ("_log", "_outcome")
 
-    def __init__(self, log: CallLog, template: Template, body: Body, name: str) -> None:
-        self._log, self._outcome = log, log.begin_http(template.method, template.url, name=name, body=body.data)
-
-    @property
-    def has_ended(self) -> bool:
-        return bool(self._outcome.ended_ns)
-
-    def exchange(self, connection: HttpConnection, request_id: Any, data: bytes, call: Call) -> Answer:
-        """Send it, and return its response."""
-        log, outcome = self._log, self._outcome
-        if log.in_block:
-            log.examine(outcome, data)  # for its headers
-            outcome.peer = connection.peer
-        try:
-            answer: Answer = connection.exchange(request_id, data, call)
-        except BaseException as error:
-            self.fail(error)
-            raise
-        log.end_http(outcome, answer.head.status, answer.head.location)
-        if log.in_block:
-            outcome.stream = answer.stream
-        return answer
-
-    def fail(self, error: BaseException) -> None:
-        is_unsent = isinstance(error, StreamRefused | ConnectFailed)
-        self._log.end(self._outcome, Delivery.NOT_SENT if is_unsent else Delivery.UNANSWERED)
+def fail_attempt(log: CallLog, attempt: CallOutcome, error: BaseException) -> None:
+    is_unsent = isinstance(error, StreamRefused | ConnectFailed)
+    log.end(attempt, Delivery.NOT_SENT if is_unsent else Delivery.UNANSWERED)

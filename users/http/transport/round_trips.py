@@ -17,7 +17,7 @@ from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text
 from swarmproof.users.http.messages.reader import Answer, HttpCall
 from swarmproof.users.http.messages.urls import follow
-from swarmproof.users.http.transport.attempts import ObservedRequest
+from swarmproof.users.http.transport.attempts import exchange_observed, fail_attempt
 from swarmproof.users.http.transport.connection import HttpConnection, NotTaken
 from swarmproof.users.http.transport.pool import Connections, Pool
 
@@ -165,10 +165,10 @@ class RoundTrips:
         is_head = template.method == "HEAD"
         trip.first_byte_ns = 0  # that of a redirect does not count
         log = log_for(template.method) if LISTENERS else None
-        observed = None
+        attempt = None
         while True:
-            if log is not None and (observed is None or observed.has_ended):
-                observed = ObservedRequest(log, template, body, trip.name)
+            if log is not None and (attempt is None or attempt.ended_ns):
+                attempt = log.begin_http(template.method, template.url, name=trip.name, body=body.data)
             connection = connections.take()
             if trip.streams or is_head:
                 call: Call = HttpCall(is_head, trip.streams)
@@ -184,10 +184,11 @@ class RoundTrips:
                 was_used = connection.was_used
                 request_id = connection.next_id()
                 data = trip.sent = self._encoder.write(template, body.data, self._cookies, request_id)
-                if observed is None:
+                if log is None or attempt is None:
                     answer = connection.exchange(request_id, data, call)
                 else:
-                    answer = observed.exchange(connection, request_id, data, call)
+                    log.examine(attempt, data)  # for its headers
+                    answer = exchange_observed(log, attempt, connection, request_id, data, call)
                 assert answer is not None
                 if answer.stream is not None:
                     gives_back = not self._hold(connections, connection, answer)
@@ -199,8 +200,8 @@ class RoundTrips:
                     raise
                 trip.resend_after_close(connection)
             except BaseException as error:
-                if observed is not None:
-                    observed.fail(error)
+                if log is not None and attempt is not None:
+                    fail_attempt(log, attempt, error)
                 # Its user is stopped, or has a timeout of its own. Others may have asked behind it (`--depth`).
                 if not isinstance(error, RequestFailure) and connection.in_flight < 2:
                     connection.drop()

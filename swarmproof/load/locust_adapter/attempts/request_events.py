@@ -9,7 +9,7 @@ from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.frames import caught_by_locust
 from swarmproof.protocols.grpc import is_standard_read
 from swarmproof.records.recorder import Recorded
-from swarmproof.records.tracking.call_log import CallLog, log_for, split_url
+from swarmproof.records.tracking.call_log import CallLog, current_log, log_for, split_url
 from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
 
 #: A longer response time is not believed.
@@ -17,8 +17,9 @@ _MAX_RESPONSE_MS: Final = 86_400_000
 
 
 def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **details: Any) -> None:
-    method = str(request_type).upper()
-    if (log := log_for(method)) is None or log.is_reporting:
+    if (log := current_log()) is None or log.is_reporting:
+        return
+    if log_for(method := str(request_type).upper()) is None:
         return
     if isinstance(details.get("start_time"), Recorded) and (method == GRPC or not log.in_block):
         return  # our own client has reported the call

@@ -115,9 +115,11 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
     observed = observing(request)
 
     def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
-        send = observed if LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING) else request
+        is_observed = LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING)
         if not _is_tracking:
-            return send(self, method, url, *arguments, **named)
+            if is_observed:
+                return observed(self, method, url, arguments, named)
+            return request(self, method, url, *arguments, **named)
         greenlet = getcurrent()
         name = (arguments[0] if arguments else named.get("name")) or getattr(self, "request_name", None)
         fields = self, method, url, name, named.get("params"), time.monotonic_ns()
@@ -126,7 +128,10 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         is_streamed = named.get("stream", vars(self).get("stream"))  # requests has a default in the session
         due_ns = sent.call_ns - lateness_ns() if is_streamed else 0
         try:
-            response = send(self, method, url, *arguments, **named)
+            if is_observed:
+                response = observed(self, method, url, arguments, named)
+            else:
+                response = request(self, method, url, *arguments, **named)
             if is_streamed and response.status_code:
                 StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
             if is_streamed and not 0 < (response.status_code or 0) < 400:

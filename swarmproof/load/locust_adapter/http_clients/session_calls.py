@@ -25,7 +25,10 @@ def intercept(session: Any, arguments: dict[str, Any], send: Callable[[], Any]) 
 
 
 def observing(request: Function) -> Function:
-    """Return the `request` method of a stock session, with the interceptors and `note_response`."""
+    """Return the `request` method of a stock session, with the interceptors and `note_response`.
+
+    It takes the arguments after the URL as a tuple and a dict, because unpacking them again is slow.
+    """
     _, _, _, *names = inspect.signature(request).parameters
 
     def logged(session: Any, method: Any, url: Any, rest: tuple[Any, ...], named: dict[str, Any]) -> Any:
@@ -41,7 +44,7 @@ def observing(request: Function) -> Function:
         note_response(log, before, response, given.get("catch_response", False), is_streamed)
         return response
 
-    def observed(session: Any, method: Any, url: Any, *rest: Any, **named: Any) -> Any:
+    def observed(session: Any, method: Any, url: Any, rest: tuple[Any, ...], named: dict[str, Any]) -> Any:
         if not INTERCEPTORS:
             return logged(session, method, url, rest, named)
         arguments = dict(zip(names, rest, strict=False), method=method, url=url, **named)
@@ -83,8 +86,12 @@ def leave_observed(leave: Function, response: Any, raised: tuple[Any, Any, Any],
 
     `leave` is its `__exit__`, and `failure` gives the error that its client has found.
     """
-    call = note_decision(response, has_raised=raised[0] is not None)
+    kind, error, trace = raised
+    call, log = note_decision(response, has_raised=kind is not None), current_log() or CallLog()
+    before = log.is_reporting, log.is_covered  # as `CallLog.stating` does, without its slower call
+    log.is_reporting = log.is_covered = True
     try:
-        return (current_log() or CallLog()).stating(leave, response, *raised)
+        return leave(response, kind, error, trace)
     finally:
+        log.is_reporting, log.is_covered = before
         note_report(call, has_failed=failure() is not None)

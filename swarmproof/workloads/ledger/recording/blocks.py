@@ -95,6 +95,12 @@ OTHER_THREAD: Final = "another thread"
 class Block:
     """Collects the attempts of one write, from its creation until `close`."""
 
+    #: What the clients without an observer have done.
+    has_connected = has_sent = has_sent_ref = False
+    #: Called if another greenlet sends the ref after the block has ended.
+    on_late_request: Callable[[], None] | None = None
+    is_closed = False
+
     def __init__(self, ref: str) -> None:
         if _BEGUN not in LISTENERS:
             LISTENERS[_BEGUN] = []  # otherwise clients report nothing
@@ -103,15 +109,13 @@ class Block:
         self.attempts: list[BlockAttempt] = []
         self.greenlets: list[Any] = []
         self.jobs: list[Future[Any]] = []
-        #: What the clients without an observer have done.
-        self.has_connected = self.has_sent = self.has_sent_ref = False
-        #: Called if another greenlet sends the ref after the block has ended.
-        self.on_late_request: Callable[[], None] | None = None
-        self.is_closed = False
-        self._owner = getcurrent()
-        scope = SCOPES.setdefault(self._owner, Scope([]))
-        scope.blocks.append(self)
-        self.depth, scope.has_used_http2 = len(scope.blocks), False
+        self._owner = owner = getcurrent()
+        if owner in SCOPES:
+            scope = SCOPES[owner]
+            scope.blocks.append(self)
+            self.depth, scope.has_used_http2 = len(scope.blocks), False
+        else:
+            self.depth, SCOPES[owner] = 1, Scope([self])
 
     def watch(self) -> None:
         """Have `note_stray` called if a greenlet that does not work for this block sends its ref."""

@@ -71,7 +71,7 @@ class Usual:
     has_sent: bool = False
     #: `OTHER_THREAD`, once another thread has sent the ref of a block.
     unobserved: str = ""
-    #: The number of imported modules when a block last looked for native clients.
+    #: The number of imported modules when a block last looked for native clients; 0 until `evidence` is 2.
     modules: int = field(default=0, compare=False)
 
 
@@ -88,22 +88,28 @@ def key_text(ledger: str, what: str, value: object) -> str:
 class Writer:
     """What the writes of one ledger share in one process and one test."""
 
+    #: None once its test has ended: Locust does not stop the greenlets that tasks have spawned.
+    log: LedgerLog | None = None
+
     def __init__(self, name: str, statuses: Statuses, within_s: float | None) -> None:
         self.name = name
         self.statuses = statuses
         self._events = recorder.events
-        self._log = LedgerLog(self._events, name) if self._events else None
         # Not from `random`, which scripts seed.
         self._refs = map(f"r{secrets.token_hex(6)}%07x".__mod__, itertools.count())
         self._given: set[str] = set()
         self._warnings: set[str] = set()
         #: Whether it has recorded a value, a change or a deletion.
         self._has_edits = False
+        #: The latest result of `observe_imported_clients`, and the number of imported modules at that time.
+        self._unobserved = self._modules = 0
         self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
         follow_spawned_work()
         notice_opaque_clients()
-        if log := self.log:
-            log.declare(within_s=within_s, refused=statuses.refused)
+        if self._events:
+            self.log = LedgerLog(self._events, name)
+            self._events.on_close.append(self._drop_log)
+            self.log.declare(within_s=within_s, refused=statuses.refused)
         else:
             self.warn("writes outside a running test, such as in a test_start listener, are not checked")
 
@@ -111,10 +117,8 @@ class Writer:
     def is_current(self) -> bool:
         return self._events is recorder.events
 
-    @property
-    def log(self) -> LedgerLog | None:
-        """None once its test has ended: Locust does not stop the greenlets that tasks have spawned."""
-        return self._log if self._events is recorder.events else None
+    def _drop_log(self) -> None:
+        self.log = None
 
     def declare_edits(self, *, reads_may_be_stale: bool) -> None:
         if not self._has_edits and (log := self.log):
@@ -194,16 +198,19 @@ class Write:
 
     def _log_end(self, log: LedgerLog, status: str, trace: str, writing: list[BlockAttempt], cause: str) -> None:
         assert self._number is not None
-        log.end_write(
-            self._number,
-            self._ref,
-            status,
-            server_id=self._id,
-            attempts=times_sent(writing),
-            request=trace,
-            cause=cause,
-            values=self._values,
-        )
+        if status == OK and self._id is None and len(writing) == 1:
+            log.log.succeed(self._number, trace)
+        else:
+            log.end_write(
+                self._number,
+                self._ref,
+                status,
+                server_id=self._id,
+                attempts=times_sent(writing),
+                request=trace,
+                cause=cause,
+                values=self._values,
+            )
         if status == OK:
             recorder.evidence.note_write(self._writer.name)
             note_write(self._writer.name, self._ref)
@@ -211,8 +218,11 @@ class Write:
     def __enter__(self) -> Ref:
         if self._number is not None:
             raise RuntimeError(f"Ledger({self._writer.name!r}): each with-block needs a new call")
-        self._unobserved = observe_imported_clients()
-        log = self._writer.log
+        writer, log = self._writer, self._writer.log
+        self._modules = len(sys.modules)
+        if self._modules != writer._modules:
+            writer._unobserved, writer._modules = observe_imported_clients(), self._modules
+        self._unobserved = writer._unobserved
         self._number = self._log_begin(log, getattr(getcurrent(), "minimal_ident", 0)) if log else 0
         self._block = Block(self._ref)
         self._is_watched = self.usual.unobserved != "" or self.usual.blocks < WATCHED_BLOCKS
@@ -225,15 +235,17 @@ class Write:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         block, self._block = self._block, None
         assert block is not None
+        usual = self.usual
         if (
-            not (kind or self._override)
+            usual.modules != len(sys.modules)  # otherwise, at most the same warning would follow
+            and not (kind or self._override)
             and (client := self._unseen_client(block))
             and (scope := SCOPES.get(getcurrent()))
         ):
             scope.note_unobserved(client)
         block.close()
-        self.usual.blocks += 1
-        self.usual.has_sent |= block.has_sent
+        usual.blocks += 1
+        usual.has_sent |= block.has_sent
         if not kind and self._is_one_acknowledged_request(block):
             self._acknowledge(block.attempts)
         else:
@@ -251,11 +263,13 @@ class Write:
             call.kind is HTTP
             and call.answer is REPLY
             and call.delivery is ANSWERED
-            and not (call.previous_hop or call.lacks_setup or call.code == 207)
+            and call.code in {200, 201, 204}
+            and call.code not in self._statuses.refused
+            and (call.decision is None or not call.has_failed_check)
+            and not (call.previous_hop or call.lacks_setup or call.stream is not None)
             and (self._ref in attempt.refs if attempt.refs else self._id is not None or self.usual.evidence < 2)
             and (call.writes if is_graphql(call.request) else not call.only_reads)
-            and self._statuses.acknowledges(attempt)
-            and observe_imported_clients() == self._unobserved
+            and len(sys.modules) == self._modules
         )
 
     def _acknowledge(self, writing: list[BlockAttempt]) -> None:
@@ -317,8 +331,6 @@ class Write:
     def _unseen_client(self, block: Block) -> str:
         """Return a client that has left only indirect signs, and may have made the write."""
         usual = self.usual
-        if usual.evidence == 2 and usual.modules == len(sys.modules):  # at most the same warning would follow
-            return ""
         usual.modules = len(sys.modules) if usual.evidence == 2 else 0
         if package := native_http_client():
             if usual.evidence < 2 and not self._shows_its_client(block):
