@@ -86,7 +86,7 @@ class ProtocolUser(User):
     instead_of_engine: ClassVar[str] = "leave it out, and raise --depth, --processes or -u for more load"
     #: Internal: whether each connection reads the user's `host`, as those of TCP and WebSocket users do.
     reads_host_again: ClassVar[bool] = False
-    _compute_host: ClassVar[Any] = None
+    __compute_host: ClassVar[Any] = None
 
     def __init_subclass__(cls, **keywords: Any) -> None:
         """Set aside a method or property `host`, because Locust overwrites the attribute with --host."""
@@ -97,13 +97,13 @@ class ProtocolUser(User):
         host = inspect.getattr_static(cls, "host")
         if cls.reads_host_again and hasattr(host, "__get__"):
             inherited = (vars(base).get("host") for base in cls.__mro__)
-            cls._compute_host, cls.host = host, next((text for text in inherited if isinstance(text, str)), None)
+            cls.__compute_host, cls.host = host, next((text for text in inherited if isinstance(text, str)), None)
 
     def __init__(self, environment: Any) -> None:
         super().__init__(environment)
         #: The host that the client was made for, and the latest one that the script has assigned.
-        self._client_host: str | None = None
-        self._assigned_host: str | None = None
+        self.__client_host: str | None = None
+        self.__assigned_host: str | None = None
         self.client: Any = None
         self.lane_greenlet: Any = None
         self.mistake = ""
@@ -116,7 +116,7 @@ class ProtocolUser(User):
             self.depth = options.value(environment.parsed_options, "depth")
             open_load.check_options(environment.parsed_options)
             self.configure(environment.parsed_options)
-            self.client = self._make_client(self.target(environment))
+            self.client = self.__first_client(self.target(environment))
             if options.value(environment.parsed_options, "engine"):
                 self.engine_connection = self._make_engine_connection()
         except (LocalProtocolError, OptionMistake) as mistake:
@@ -150,26 +150,38 @@ class ProtocolUser(User):
 
     def endpoint_for_connection(self) -> Endpoint | None:
         """Internal: return where the script wants to connect, if it says. Raises LocalProtocolError, OptionMistake."""
-        if (host := self._current_host()) is None:
+        if (host := self.__current_host()) is None:
             return None
         hide_secrets_of(host)
         target = self._parse_target(host)
-        first = self._parse_target(self._client_host) if self._client_host else self.target(self.environment)
+        first = self._parse_target(self.__client_host) if self.__client_host else self.target(self.environment)
         if without_tls(target.scheme) != without_tls(first.scheme):
             raise LocalProtocolError(f"a user's host cannot change from {first.scheme}:// to {target.scheme}://")
         return with_tls(endpoint_of(target), self.environment.parsed_options)
 
-    def _current_host(self) -> str | None:
+    def __current_host(self) -> str | None:
         lanes = (self, *self._lanes)
         # They share the connection, so an assignment in any of them applies to all.
-        if changed := [lane.host for lane in lanes if vars(lane).get("host") != self._assigned_host]:
+        if changed := [lane.host for lane in lanes if vars(lane).get("host") != self.__assigned_host]:
             for lane in lanes:
-                lane.host = self._assigned_host = changed[0]
-        if type(self)._compute_host is None:
-            return None if self._assigned_host is None else str(self._assigned_host)
-        self.host = self._assigned_host or self.resolved_host_text(self.environment)
-        computed = self._compute_host
+                lane.host = self.__assigned_host = changed[0]
+        if type(self).__compute_host is None:
+            return None if self.__assigned_host is None else str(self.__assigned_host)
+        self.host = self.__assigned_host or self.resolved_host_text(self.environment)
+        computed = self.__compute_host
         return str(computed() if callable(computed) else computed)
+
+    def __first_client(self, target: Host) -> Any:
+        """Call `_make_client`, and refuse a script's helper that has replaced this hook by accident."""
+        try:
+            client: Any = self._make_client(target)
+        except TypeError as error:
+            if error.__traceback__ and error.__traceback__.tb_next:  # raised inside the method, not by its signature
+                raise
+        else:
+            if isinstance(client, BaseClient) or hasattr(client, "recording"):  # an HTTP session is no BaseClient
+                return client
+        raise OptionMistake(f"{type(self).__name__}._make_client replaces an internal method of swarmproof: rename it")
 
     def _make_client(self, target: Host) -> BaseClient:
         endpoint = endpoint_of(target)
@@ -179,7 +191,7 @@ class ProtocolUser(User):
 
     def separate_client(self, host: str | None = None) -> Any:
         """Give a user that never runs a new client, for `host` if given. Raises LocalProtocolError or OptionMistake."""
-        self._client_host = host
+        self.__client_host = host
         if host and host != self.resolved_host_text(self.environment):
             self.host = host
         self.client = self._make_client(self._parse_target(host) if host else self.target(self.environment))
@@ -241,11 +253,11 @@ class ProtocolUser(User):
                 self._live_in_engine(self.engine_connection)
             if self.client.connects_ahead and open_load.of(self.environment) is not None:
                 self.client.connect()
-            self._fan_out()
+            self.__fan_out()
 
         def fan_in_and_stop() -> None:
             note_end(self)  # before its pace is replaced
-            self._fan_in()
+            self.__fan_in()
             self.client.pace = Pace()  # open load is over by then: no arrival is due for what on_stop asks
             on_stop()
 
@@ -299,7 +311,7 @@ class ProtocolUser(User):
             for lane in self._lanes:
                 vars(lane).update(changed)
 
-    def _fan_out(self) -> None:
+    def __fan_out(self) -> None:
         for _ in range(self.depth - 1):
             lane = copy.copy(self)
             for name in ("on_start", "on_stop", "_lanes"):
@@ -318,7 +330,7 @@ class ProtocolUser(User):
         except (GreenletExit, StopUser, StopTest):
             pass
 
-    def _fan_in(self) -> None:
+    def __fan_in(self) -> None:
         """The user stops. Its lanes finish their tasks if it ended by itself or has a stop timeout."""
         ended_itself = isinstance(sys.exc_info()[1], StopUser)
         if ended_itself or self._may_finish:

@@ -47,11 +47,11 @@ class EnvelopeUser(ConnectionHooks, ProtocolUser):
     def configure(self, parsed_options: Any) -> None:
         most = min(layout_of(self, parsed_options).max_payload_bytes, options.MAX_PAYLOAD_BYTES)
         self.chosen_payload_bytes: int = options.payload_bytes(parsed_options, most)
-        self._payloads = Payloads(self.chosen_payload_bytes)
+        self.__payloads = Payloads(self.chosen_payload_bytes)
 
     def engine_connection_class(self) -> type[EngineConnection]:
         return EnvelopeEngineConnection
 
     def random_payload(self) -> bytes:
         """Return `--payload-bytes` random bytes."""
-        return self._payloads.next()
+        return self.__payloads.next()

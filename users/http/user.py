@@ -108,7 +108,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         except BadUrl as problem:
             raise LocalProtocolError(f"engine_mix: {problem}") from None
         # Tasks are not run, but on_start is: its cookies are sent here too.
-        session.fixed = FixedClient(self, session.encoder, self._terms(), mix, session.cookiejar)
+        session.fixed = FixedClient(self, session.encoder, self.__terms(), mix, session.cookiejar)
         engine = engine_of_this_thread()
         connection = HttpEngineConnection(engine, session.fixed, self.depth, turns_of(engine, self))
         session.fixed.connection = connection
@@ -132,7 +132,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     def _make_client(self, target: Any) -> Any:
         if self.host and self.host != type(self).host:  # set for this user alone
             target = parse_base(self.host)
-        terms, concurrency = self._terms(), self.concurrency
+        terms, concurrency = self.__terms(), self.concurrency
         headers = tuple(
             (name, header_text(value)) for name, value in (self.default_headers or {}).items() if value is not None
         )
@@ -151,7 +151,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
             max_retries=int(self.max_retries),
         )
 
-    def _terms(self) -> Terms:
+    def __terms(self) -> Terms:
         if (self.proxy_host is None) != (self.proxy_port is None):
             raise options.OptionMistake(f"{type(self).__name__} needs both proxy_host and proxy_port, or neither")
         proxy = None if self.proxy_host is None else (self.proxy_host, int(self.proxy_port or 0))

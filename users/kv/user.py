@@ -69,10 +69,10 @@ class KvUser(ProtocolUser):
         #: Provides the keys of this run, as with `keys.append_key()`. Begin other keys with `keys.prefix`.
         self.keys: Keyspace = Keyspace.of_run(self.environment, group)
         self.run_mark = mark_of(parsed_options, group)
-        self._payload_bytes: int = options.payload_bytes(parsed_options)
-        self._mix_was_chosen: bool = options.value(parsed_options, "mix") != DEFAULT_MIX
-        self._stale_share: float = options.value(parsed_options, "stale_reads") / 100
-        self._anywhere: bool = options.value(parsed_options, "reads") == "anywhere"
+        self.__payload_bytes: int = options.payload_bytes(parsed_options)
+        self.__mix_was_chosen: bool = options.value(parsed_options, "mix") != DEFAULT_MIX
+        self.__stale_share: float = options.value(parsed_options, "stale_reads") / 100
+        self.__anywhere: bool = options.value(parsed_options, "reads") == "anywhere"
 
     @classmethod
     def store_group(cls, environment: Any) -> str | None:
@@ -181,7 +181,7 @@ class KvUser(ProtocolUser):
     def unique_value(self) -> str:
         """Return a value that no other write of the run has, of `--payload-bytes` characters but at least 16."""
         start = f"{self.client.new_id():016x}"
-        filler = self._payload_bytes - len(start)
+        filler = self.__payload_bytes - len(start)
         return start + random.randbytes((filler + 1) // 2).hex()[:filler] if filler > 0 else start
 
     def append_token(self) -> None:
@@ -193,7 +193,7 @@ class KvUser(ProtocolUser):
     def read_appended(self) -> None:
         """A task: read a random one of the run's append keys, at the node that `--reads` selects."""
         key = self.keys.append_key()
-        reply = self._read(key)
+        reply = self.__read(key)
         if reply is not None:
             self.keys.appended(key, reply.value)
 
@@ -213,7 +213,7 @@ class KvUser(ProtocolUser):
     def read_register(self) -> None:
         """A task: read a random register, at the node that `--reads` selects."""
         key = self.keys.register_key()
-        reply = self._read(key)
+        reply = self.__read(key)
         if reply is not None:
             self.keys.saw(key, reply.value)
 
@@ -222,15 +222,15 @@ class KvUser(ProtocolUser):
 
         If the store's reads do not say which delete they saw, the default `--mix` overwrites the register instead.
         """
-        if not self.client.names_tombstones and not self._mix_was_chosen:
+        if not self.client.names_tombstones and not self.__mix_was_chosen:
             self.put_register()
             return
         key = self.keys.register_key()
         if self.client.delete(key) is not None:
             self.keys.saw(key, None)
 
-    def _read(self, key: str) -> KvReply | None:
-        return self.client.get(key, stale=random.random() < self._stale_share, anywhere=self._anywhere)
+    def __read(self, key: str) -> KvReply | None:
+        return self.client.get(key, stale=random.random() < self.__stale_share, anywhere=self.__anywhere)
 
 
 def _by_number(nodes: Mapping[str, int]) -> dict[int, int]:

@@ -106,7 +106,7 @@ class SocketIOClient(RpcClient):
 
     def close(self) -> None:
         super().close()
-        self.user._recovery.clear()
+        self.user._recovery_by_namespace.clear()
 
     def _namespaces(self) -> tuple[str, ...]:
         namespaces = (self.user.namespace, *self.user.namespaces)
@@ -117,7 +117,11 @@ class SocketIOClient(RpcClient):
     def _session(self) -> WebSocketRpcSession:
         endpoint, auth = self._handshake(), read_credentials(self.user, "auth")
         codec = SocketIOCodec(
-            self._namespaces(), auth, self.user._recovery, endpoint.max_message_bytes, self.user.volatile_events
+            self._namespaces(),
+            auth,
+            self.user._recovery_by_namespace,
+            endpoint.max_message_bytes,
+            self.user.volatile_events,
         )
         return _SocketIOSession(endpoint, codec)
 
@@ -164,7 +168,7 @@ class SocketIOUser(RpcUser):
     volatile_events: Collection[str] = ()
 
     @cached_property
-    def _recovery(self) -> dict[str, dict[str, str]]:
+    def _recovery_by_namespace(self) -> dict[str, dict[str, str]]:
         return {}
 
     @classmethod

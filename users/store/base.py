@@ -78,8 +78,8 @@ class StoreBaseUser(KvUser):
     def target(cls, environment: Any) -> Host:
         target = cls.address(environment)[0]
         offered = cls.operations_at(target)
-        if cls._has_mix and cls._workload(environment.parsed_options, target) is None:
-            cls._mix(environment.parsed_options, offered)
+        if cls._has_mix and cls.__workload(environment.parsed_options, target) is None:
+            cls.__mix(environment.parsed_options, offered)
         return target
 
     @classmethod
@@ -109,12 +109,12 @@ class StoreBaseUser(KvUser):
         self.is_patient = number * percent // 100 > (number - 1) * percent // 100
         if self._has_mix:
             target = self.address(self.environment)[0]
-            workload = self._workload(parsed_options, target)
+            workload = self.__workload(parsed_options, target)
             if workload is not None:
                 self.workload = workload(self)
                 self.tasks = workload.locust_tasks()
             else:
-                self.tasks = _tasks_of(self._mix(parsed_options, self.operations_at(target)), self.operations)
+                self.tasks = _tasks_of(self.__mix(parsed_options, self.operations_at(target)), self.operations)
 
     def access(self, target: Host, new_store: Callable[[Any], Store]) -> Access:
         """Return the connection settings for `target`. `new_store(user)` makes the `Store` for one connection."""
@@ -123,7 +123,7 @@ class StoreBaseUser(KvUser):
         return Access(new_store, login, target.path[1:], timeout_s, self.attempt_timeout_s, target.scheme)
 
     @classmethod
-    def _workload(cls, parsed_options: Any, target: Host) -> type[Workload] | None:
+    def __workload(cls, parsed_options: Any, target: Host) -> type[Workload] | None:
         """The chosen one; None: the mix. Raises LocalProtocolError when the store there has no such thing.
 
         A store without keys gets the first that it can do.
@@ -199,7 +199,7 @@ class StoreBaseUser(KvUser):
         return ""
 
     @classmethod
-    def _mix(cls, parsed_options: Any, offered: Collection[str]) -> dict[str, int]:
+    def __mix(cls, parsed_options: Any, offered: Collection[str]) -> dict[str, int]:
         """What is done how often. Raises LocalProtocolError for a chosen mix with what the store lacks."""
         try:
             mix = parse_mix(text := options.value(parsed_options, "mix"))

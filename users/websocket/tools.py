@@ -208,11 +208,11 @@ class WebSocketToolsUser(PushHooks, WebSocketUser):
     overhead_bytes = 1024
 
     def configure(self, parsed_options: Any) -> None:
-        self._size_bytes: int = self.payload_bytes(parsed_options)
+        self.__size_bytes: int = self.payload_bytes(parsed_options)
 
     def random_text(self, max_chars: int = MAX_CALL_BYTES) -> str:
         """Return a random text of `--payload-bytes` characters, but at most `max_chars`."""
-        size_bytes = min(self._size_bytes, max_chars)
+        size_bytes = min(self.__size_bytes, max_chars)
         return random.randbytes((size_bytes + 1) // 2).hex()[:size_bytes]
 
 

@@ -212,7 +212,7 @@ class WebSocketUser(ProtocolUser):
 
     def _make_client(self, target: Host) -> BaseClient:
         parsed = self.environment.parsed_options
-        self._keepalive_s = parse_interval_s(options.value(parsed, "keepalive"))
+        self.__keepalive_s = parse_interval_s(options.value(parsed, "keepalive"))
         endpoint = with_handshake(endpoint_of(target), parsed)
         return self.client_class(self, endpoint._replace(max_message_bytes=self.message_limit_bytes(parsed)))
 
@@ -229,10 +229,10 @@ class WebSocketUser(ProtocolUser):
         return options.payload_bytes(parsed_options, most, why)
 
     def run(self) -> None:  # type: ignore[misc]  # as ProtocolUser's
-        if self.client is None or not self._keepalive_s:
+        if self.client is None or not self.__keepalive_s:
             super().run()
             return
-        keepalive = Keepalive(self.client, self._keepalive_s)
+        keepalive = Keepalive(self.client, self.__keepalive_s)
         keepalive.start()
         try:
             super().run()

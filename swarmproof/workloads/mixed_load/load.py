@@ -145,10 +145,10 @@ class MixedLoadUser(HttpUser):
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)  # type: ignore[no-untyped-call]
         self.api._log_in(self.client)
-        self._own: dict[Objects, list[Created]] = defaultdict(list)
+        self.__own: dict[Objects, list[Created]] = defaultdict(list)
         if Rehearsal.journal and MixedLoadUser.take_turn in self.tasks:
             others = [other for other in self.tasks if other is not MixedLoadUser.take_turn]
-            self.tasks = [*map(self._task_for, self.api._resources), *others]
+            self.tasks = [*map(self.__task_for, self.api._resources), *others]
 
     def on_start(self) -> None:
         """Create the mere parents outside the statistics, where a request is expected to recur after a fault."""
@@ -162,23 +162,23 @@ class MixedLoadUser(HttpUser):
     def take_turn(self) -> None:
         """Create an object. Read one of this user's, update it and read it again. Every second time, delete it."""
         lap, place = divmod(next(self.api._turns), len(self.api._resources))
-        self._take_turn(self.api._resources[place], lap)
+        self.__take_turn(self.api._resources[place], lap)
 
-    def _task_for(self, objects: Objects) -> Callable[[Any], None]:
+    def __task_for(self, objects: Objects) -> Callable[[Any], None]:
         """Return the task with which `swarmproof try` sends every kind of request to one resource."""
 
         def take_turns(_user: Any) -> None:
             for lap in range(TURNS_PER_DELETION):
-                self._take_turn(objects, lap)
+                self.__take_turn(objects, lap)
 
         take_turns.__name__ = objects.name
         return take_turns
 
-    def _take_turn(self, objects: Objects, lap: int) -> None:
-        own = self._own[objects]
+    def __take_turn(self, objects: Objects, lap: int) -> None:
+        own = self.__own[objects]
         if len(own) < MAX_OBJECTS and (new := objects.create(self.client)):
             own.append(new)
-        if (one := self._read_one(objects, own)) is None:
+        if (one := self.__read_one(objects, own)) is None:
             return
         is_last = objects.routes.can_delete and (lap + 1) % TURNS_PER_DELETION == 0
         if objects.fields:
@@ -191,7 +191,7 @@ class MixedLoadUser(HttpUser):
             own.remove(one)
             objects.delete(self.client, one)
 
-    def _read_one(self, objects: Objects, own: list[Created]) -> Created | None:
+    def __read_one(self, objects: Objects, own: list[Created]) -> Created | None:
         """If the chosen object is gone, take the newest, so that updates and deletions go on after a loss."""
         for created in dict.fromkeys([random.choice(own), own[-1]] if own else []):
             if (is_ours := objects.read(self.client, created)) is not False:

@@ -212,7 +212,7 @@ def test_a_reconnect_without_the_requests_of_on_start_is_noted(server, user_clas
 def test_lanes_get_what_on_connect_stores_after_a_reconnect(server):
     with in_process(Guest, server.url, depth=2) as (user, _):
         user.client.connect()
-        user._fan_out()
+        user._ProtocolUser__fan_out()
         (lane,) = user._lanes
         lane.lane_greenlet.kill()
         lane.client.call("hang up")

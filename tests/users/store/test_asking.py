@@ -152,7 +152,9 @@ def test_a_store_without_transactions_is_told_before_the_load() -> None:
 @pytest.mark.parametrize(("user_class", "workload"), [(SmallTransactions, "list-append"), (Small, None)])
 def test_a_store_without_keys_is_loaded_with_what_it_has(user_class: Any, workload: str | None) -> None:
     with serving(Node()) as host, in_process(user_class, host) as (user, _):
-        chosen = user_class._workload(user.environment.parsed_options, user_class.address(user.environment)[0])
+        chosen = user_class._StoreBaseUser__workload(
+            user.environment.parsed_options, user_class.address(user.environment)[0]
+        )
     assert chosen is (WORKLOADS[workload] if workload else None)
 
 
