@@ -286,7 +286,9 @@ class ProtocolUser(User):
         return stopped
 
     def _tell_mistake(self) -> None:
-        recording = Recording.of_user(self, self.client_class.request_type, "")
+        # Store and HTTP users make their clients without a `client_class`.
+        request_type = self.client_class.request_type if hasattr(self, "client_class") else type(self).__name__
+        recording = Recording.of_user(self, request_type, "")
         failure = ConnectFailed(self.mistake)
         recorder.evidence.add_idle(f"{type(self).__name__}: {self.mistake}")
         set_state(self, WAITING)  # it may be stopped at any time

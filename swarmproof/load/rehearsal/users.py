@@ -93,7 +93,7 @@ class ClassRehearsal:
             if self._journal.is_partial and not self._walk.remaining(user):
                 return False
             self.is_selected = True
-            if hasattr(user, "client_class") and (mistake := getattr(user, "mistake", "")):
+            if hasattr(user, "separate_client") and (mistake := getattr(user, "mistake", "")):
                 self._journal.current.fail(mistake)
                 return False
             self._unrunnable = unrunnable_functions(user)

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import gevent
 import pytest
 
 from swarmproof import FastHttpUser
@@ -34,3 +35,8 @@ def test_a_helper_that_replaces_the_client_is_refused(base: Any, method: Any, is
     with serving(Node()) as host, in_process(base, f"http://{host.partition('://')[2]}") as (user, _):
         other = script(user.environment)
         assert ("_make_client" in other.mistake) == (other.client is None) == is_refused
+        if is_refused:
+            running = gevent.spawn(other.run)
+            gevent.sleep(0)
+            running.kill()
+            running.get()  # raises if the refusal could not be reported
