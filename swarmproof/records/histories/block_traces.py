@@ -96,6 +96,8 @@ class StoredAttempt(NamedTuple):
                 text += " (failed)"
             elif self.location:
                 text += f" to {self.location[:_MAX_SHOWN_PATH]}"
+        elif self.failed and self.delivery is Delivery.UNSEEN:
+            text = "failed"
         elif self.answer is None:
             text = _WITHOUT_ANSWER.get(self.delivery, "no response")
         elif self.answer is Answer.REPLY:

@@ -18,6 +18,7 @@ from swarmproof.workloads.ledger.checking import acknowledgements, declarations,
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.discrepancies import Cause, Conclusion, Uncertainty, conclude
 from swarmproof.workloads.ledger.checking.excuses import outside_edits
+from swarmproof.workloads.ledger.checking.failed_deletions import failed_deletions
 from swarmproof.workloads.ledger.checking.summary import assess_ledger
 from swarmproof.workloads.ledger.history import LedgerHistory, ledgers_in
 
@@ -79,6 +80,7 @@ def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Un
     yield from doubts.of_leader(audit)
     yield from doubts.injected(audit)
     yield from declarations.refused_deletions(audit)
+    yield from failed_deletions(audit)
     yield from declarations.late_edits(audit)
     yield from doubts.missing_setup(audit)
     yield from doubts.unconfirmed_values(audit)

@@ -55,6 +55,7 @@ class Cause(IntEnum):
     WITHOUT_ID = auto()
     LEADER = auto()
     UNDECIDED = auto()
+    FAILED_DELETION = auto()
     UNPROVED_FIELD = auto()
     UNSEEN_EDITS = auto()
     UNCHECKED_OBJECTS = auto()

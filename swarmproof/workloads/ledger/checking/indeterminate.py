@@ -19,7 +19,7 @@ from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REF
 _MIN_STALLED: Final = 5
 _CHANCE: Final = 0.001
 #: A step that is in flight when a fault begins has been sent at most so long before.
-_IN_FLIGHT_NS: Final = 1_000_000_000
+IN_FLIGHT_NS: Final = 1_000_000_000
 
 _CEASED: Final = "it stopped working"
 _MOSTLY_OPEN: Final = "most outcomes are unknown"
@@ -54,7 +54,7 @@ def _may_have_deleted(step: Step, asked: Asked) -> bool:
     """A deletion finds nothing if a proxy has sent it twice: in a fault, or when it was slow."""
     faults = (fault for fault in asked.faults if fault.requested_ns <= step.return_ns)
     in_fault = any(step.call_ns <= (fault.healed_ns or LARGEST) for fault in faults)
-    is_slow = step.return_ns - step.call_ns > _IN_FLIGHT_NS
+    is_slow = step.return_ns - step.call_ns > IN_FLIGHT_NS
     return step.kind == DELETE and bool(step.trace.statuses & NOT_FOUND) and (in_fault or is_slow)
 
 
@@ -102,7 +102,7 @@ def edit_observations(name: str, entries: Entries, asked: Asked, advise: _Advise
         steps = [step for step in steps if step.trace.ending is not Ending.STOPPED and step.trace != BlockTrace()]
         total = len(steps) + int((entries.of_kind(kind) & ~is_open).sum())
         for first, last in windows:
-            steps = [step for step in steps if not first - _IN_FLIGHT_NS <= step.call_ns <= last]
+            steps = [step for step in steps if not first - IN_FLIGHT_NS <= step.call_ns <= last]
         if steps:
             acknowledged = int((entries.of_kind(kind) & (entries.outcomes == ACKNOWLEDGED)).sum())
             what = f"{plural(len(steps), noun)} beside {grouped(acknowledged)} acknowledged"

@@ -113,10 +113,13 @@ class BlockAttempt:
             hops, hop = [hop.code, *hops], hop.previous_hop
         location = call.destination if self.is_redirect and status not in REPEATING else ""
         location = call.path if self.is_diverted else location
+        delivery = call.delivery
+        if call.kind is Kind.EVENT and delivery is Delivery.UNANSWERED:
+            delivery = Delivery.UNSEEN  # a failed event does not say whether the server answered
         return StoredAttempt(
             self.method,
             storable(self.path),
-            None if self.is_unobserved else call.delivery,
+            None if self.is_unobserved else delivery,
             status,
             call.answer if status is None else None,
             code and storable(code),
