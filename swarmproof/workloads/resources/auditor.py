@@ -1,11 +1,12 @@
 """One resource in the process that reads: its proof, and the final reads of its objects with their creators' logins."""
 
 import contextlib
+import copy
 import json
 from bisect import bisect_right, insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any, Final
 from urllib.parse import quote
 
@@ -33,6 +34,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
 )
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from swarmproof.workloads.ledger.readers.reader import Reader
+from swarmproof.workloads.resources import media
 from swarmproof.workloads.resources.api import Api, Exchange, Transcript, Unproved
 from swarmproof.workloads.resources.clients import covered
 from swarmproof.workloads.resources.declaration import Declaration
@@ -41,7 +43,7 @@ from swarmproof.workloads.resources.listing import listed_ids
 from swarmproof.workloads.resources.logins import Login, mail
 from swarmproof.workloads.resources.own_objects import Objects
 from swarmproof.workloads.resources.proof import DELETE, ResourceProof, prove_resource
-from swarmproof.workloads.resources.routes import Matcher, key_of
+from swarmproof.workloads.resources.routes import Matcher, Routes, key_of
 from swarmproof.workloads.resources.templates import Placeholder
 from swarmproof.workloads.resources.turns import TURNS
 
@@ -80,8 +82,8 @@ class Auditor:
         )
         #: By user, the refs from which on each of its logins was used.
         self._logins: dict[str, list[tuple[str, Login]]] = defaultdict(list)
-        #: The first successful creates that were reported: the ref, the scope and the body.
-        self._examples: list[tuple[str, dict[str, Any], Any]] = []
+        #: The first successful creates that were reported: the ref, the scope, the body and its media type.
+        self._examples: list[tuple[str, dict[str, Any], Any, str]] = []
         self._unlisted: list[tuple[str, dict[str, Any], Any]] = []
         self._given_scope: dict[str, Any] | None = None
         self._given_login: Login | None = None
@@ -118,7 +120,7 @@ class Auditor:
         else:
             self._announce()  # its worker may have joined after the proof
             if len(self._examples) < _MAX_PROOFS:
-                self._examples.append((ref, values["scope"], json.loads(values["body"])))
+                self._examples.append((ref, values["scope"], json.loads(values["body"]), values["media_type"]))
 
     def _announce(self) -> None:
         if self.proof is not None and any(self.proof.tombstone):
@@ -147,7 +149,7 @@ class Auditor:
         login.apply(client)
         return client
 
-    def _example(self) -> tuple[str, dict[str, Any], Any]:
+    def _example(self) -> tuple[str, dict[str, Any], Any, str]:
         return self._examples[max(0, self._proofs - 1) % len(self._examples)]
 
     def own_login(self) -> Login:
@@ -188,18 +190,25 @@ class Auditor:
                 body = with_value(body, name, token())
         return body
 
+    def _own_routes(self) -> Routes:
+        """Unless another media type is declared, creates have the type of JSON that the script sent."""
+        routes, sent = copy.copy(self.declared.routes), self._example()[3]
+        if routes.create.media_type == media.JSON and media.is_supported(sent) and media.essence(sent) != media.FORM:
+            routes.create = replace(routes.create, media_type=sent)
+        return routes
+
     @contextlib.contextmanager
     def objects(self, login: Login, scope: dict[str, Any]) -> Iterator[Objects]:
         """For the proof, the controls and the races. What cannot be deleted in the end is recorded."""
         declared = self.declared
-        objects = Objects(login.api(), declared.routes, lambda: self._body(scope), scope, declared.ledger.within_s)
+        objects = Objects(login.api(), self._own_routes(), lambda: self._body(scope), scope, declared.ledger.within_s)
         self._own.append(objects)
         with objects.api.session:
             try:
                 yield objects
             finally:
-                if paths := objects.clean_up():
-                    self.note(notes.LEFT, paths=[redact(key_of(path)) for path in paths])
+                if (paths := objects.clean_up()) or objects.unlocated:
+                    self.note(notes.LEFT, paths=[redact(key_of(path)) for path in paths], unlocated=objects.unlocated)
 
     def note(self, note: str, **values: Any) -> None:
         notes.add_note(self.log, self.name, note, **values)
@@ -223,6 +232,14 @@ class Auditor:
     def own_texts(self) -> set[str]:
         return {text for objects in self._own for text in objects.texts}
 
+    @property
+    def _would_leave_objects(self) -> bool:
+        """Whether another proof would only add objects that cannot be deleted. A fault can explain one failure."""
+        if any(objects.has_located for objects in self._own):
+            return False
+        failed = [objects for objects in self._own if objects.unlocated]
+        return len(failed) > 1 or any(objects.cannot_locate for objects in failed)
+
     def may_exist(self, within_s: float) -> list[str]:
         """End the proof within that time, and return the paths of all objects that were last seen to exist."""
         self._proofs = _MAX_PROOFS
@@ -235,7 +252,7 @@ class Auditor:
     def prove(self, reader: Reader) -> bool:
         """Start an attempt, which waits for its turn. Returns whether no further one is needed."""
         if self._attempt is None or self._attempt.ready():
-            if self.proof is not None or self._proofs >= _MAX_PROOFS:
+            if self.proof is not None or self._proofs >= _MAX_PROOFS or self._would_leave_objects:
                 reader.is_proved = self.proof is not None
                 return True
             self._attempt = gevent.spawn(self._prove, is_last=self._proofs + 1 == _MAX_PROOFS)
@@ -260,7 +277,7 @@ class Auditor:
     def _prove(self, *, is_last: bool) -> None:
         declared = self.declared
         with self._proving:
-            if self.proof is not None or not self._examples:
+            if self.proof is not None or not self._examples or self._would_leave_objects:
                 return
             self._proofs += 1
             try:
@@ -284,7 +301,7 @@ class Auditor:
             return
         step = self.failure.next_step or "check the declaration"
         self.failure = Message(self.failure.sentence, f"{step} ({declared.source})")
-        if is_last:
+        if is_last or self._would_leave_objects:
             self.phase.say(f"resource {self.name}: not proved: {self.failure.text}")
             self._show(proof.failure_exchange)
             if proof.failure_exchange:

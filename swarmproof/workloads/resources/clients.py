@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from gevent import getcurrent
 
 from swarmproof.workloads.resources import media
-from swarmproof.workloads.resources.api import parsed
+from swarmproof.workloads.resources.api import headers_of, parsed
 from swarmproof.workloads.resources.endpoint import Endpoint
 
 WRITING: Final = ("POST", "PUT", "PATCH", "DELETE")
@@ -49,6 +49,11 @@ class Call:
 
     def document(self, response: Any) -> Any:
         return None if self.arguments.get("stream") or not response.status_code else parsed(response.content)
+
+
+def sent_media_type(response: Any) -> str:
+    """Return the Content-Type of the request that led to a response, or ""."""
+    return headers_of((getattr(response, "history", None) or [response])[0].request).get("content-type", "")
 
 
 def encoded(given: Any) -> str:

@@ -64,6 +64,12 @@ class Objects:
         self.api, self.routes, self._example, self._scope, self._within_s = api, routes, example, scope, within_s
         #: The paths of those that are known to be ours, and not yet deleted.
         self.alive: list[str] = []
+        #: Descriptions of those whose create succeeded, but which were not found, and so cannot be deleted.
+        self.unlocated: list[str] = []
+        #: Some new object was found.
+        self.has_located = False
+        #: The response to a create gave no way to find its object, so another create would leave one too.
+        self.cannot_locate = False
         #: By path, the placeholders of each object that was created.
         self._values: dict[str, dict[str, Any]] = {}
         #: The unique texts that the creates have sent.
@@ -107,9 +113,26 @@ class Objects:
         self.texts.update(filter(is_token, parts_of(reply.sent)))
         if not reply.ok:
             raise Unproved("", reply)
+        try:
+            return self._locate(values, reply)
+        except Unproved:
+            self.unlocated.append(self._describe(reply))
+            raise
+
+    def _describe(self, create: Exchange) -> str:
+        """Return what a person needs to find the object of a create."""
+        texts = (part for part in parts_of(create.sent) if is_token(part) and part not in self._scope.values())
+        clue = create.location.partition("?")[0] or next(texts, "")
+        return redact(f"whatever {create.method} {create.path} created" + (f" ({clue})" if clue else ""))
+
+    def _locate(self, values: dict[str, Any], reply: Exchange) -> Object:
+        """Read the object of a successful create. Raises Unproved."""
+        routes = self.routes
         if self.is_pending(reply):
+            self.cannot_locate = True
             raise Unproved(NEEDS_DEADLINE, reply)
         if (ids := self.identify(values, reply)) is None:
+            self.cannot_locate = not routes.needs_list  # a fault may have disturbed the list
             what = "the list does not show the new object with its" if routes.needs_list else "the response has no"
             names = " and ".join(source.name for source in routes.ids.values())
             raise Unproved(f"{what} {names}", reply, f"set id={_likely_id(reply)}")
@@ -124,6 +147,7 @@ class Objects:
         if routes.shows_other(read.document, values) or not self._is_same(reply, read.document):
             raise Unproved("the id leads to another object", read, "check id=")
         self.alive.append(path)
+        self.has_located = True
         return Object(values, path, Edits(values, reply.sent, read.document), read)
 
     def identify(self, values: Mapping[str, Any], reply: Exchange) -> dict[str, Any] | None:

@@ -108,6 +108,13 @@ def test_a_failed_proof_has_the_reply(host, name, status):
     assert f"POST /{name} returned {status}" in proof.failure.sentence
 
 
+@pytest.mark.parametrize("name", ["noid-left", "async-left"])
+def test_an_object_that_cannot_be_found_is_described(host, name):
+    _, objects = prove(host, name)
+    assert (len(objects.unlocated), truth(host)["rows"][name], objects.cannot_locate) == (1, 1, True)
+    assert min(objects.texts) in objects.unlocated[0]
+
+
 def test_an_unreachable_server_fails_the_proof():
     proof, _ = prove(f"http://127.0.0.1:{free_ports(1)[0]}", "a")
     assert (proof.ok, proof.failure_status, proof.requests) == (False, 0, 1)

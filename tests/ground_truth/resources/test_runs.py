@@ -132,6 +132,10 @@ def test_the_objects_whose_deletion_failed_are_listed(outcome, name):
     assert all(", ".join(paths) in text for text in outputs(outcome[2]))
 
 
+def test_a_proof_that_finds_no_id_leaves_one_object_and_lists_it(outcome):
+    assert evidence_of(outcome, "ledger noid")["left_behind"] == outcome[1]["rows"]["noid"] - USERS * ROUNDS == 1
+
+
 def test_an_object_that_is_lost_in_a_race_is_named(outcome):
     (path,) = outcome[1]["vanished"]["leaky"]
     lost = evidence_of(outcome, "race leaky delete")["lost_object"]

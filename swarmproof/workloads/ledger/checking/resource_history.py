@@ -96,6 +96,7 @@ def narrow(ledger: LedgerHistory, events: Sequence[Event]) -> ResourceFacts:
         _expect_all_edits(facts, changes)
     for note in found[notes.CLEANED]:
         facts.left_behind = list(map(str, note["paths"]))
+    facts.left_behind += [str(text) for note in found[notes.LEFT] for text in note.get("unlocated", ())]
     return facts
 
 

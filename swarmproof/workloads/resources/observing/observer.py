@@ -30,7 +30,7 @@ from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
 from swarmproof.workloads.resources.api import ABSENT, Exchange, headers_of
-from swarmproof.workloads.resources.clients import WRITING, Call
+from swarmproof.workloads.resources.clients import WRITING, Call, sent_media_type
 from swarmproof.workloads.resources.declaration import Declaration
 from swarmproof.workloads.resources.documents import MISSING, is_token, trait_of, value_at
 from swarmproof.workloads.resources.endpoint import filled_path
@@ -322,7 +322,7 @@ class Observer:
                 self._add_aliases(key, scope | ids)
                 self._relations.created(self._declared, key, str(ref), [scope[name] for name in routes.scope], body)
             if (parent := tuple(scope[name] for name in routes.scope)) not in self._parents:
-                self._first_under(parent, login, ref=str(ref), scope=scope, body=body, ids=ids)
+                self._first_under(parent, login, response, ref=str(ref), scope=scope, body=body, ids=ids)
         if key:
             self._qualify(call, response, key, unsure_fields(self._declared.fields, values, document, routes.create))
             if not isinstance(body, dict):
@@ -372,13 +372,23 @@ class Observer:
             del self._owners[next(iter(self._owners))]
 
     def _first_under(
-        self, parent: tuple[str, ...], login: Login, *, ref: str, scope: dict[str, str], body: Any, ids: Any
+        self,
+        parent: tuple[str, ...],
+        login: Login,
+        response: Any,
+        *,
+        ref: str,
+        scope: dict[str, str],
+        body: Any,
+        ids: Any,
     ) -> None:
         """Offer the create as an example. Under one parent, a global id can equal a number that counts from 1."""
         if len(self._parents) >= _VERIFIED_PARENTS:
             return
         self._parents.add(parent)
-        mail().send(self._ledger.name, ref=ref, scope=scope, body=json.dumps(body))
+        mail().send(
+            self._ledger.name, ref=ref, scope=scope, body=json.dumps(body), media_type=sent_media_type(response)
+        )
         routes = self._routes
         if not parent or self._ledger.within_s or not ids:
             return
