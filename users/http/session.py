@@ -165,8 +165,8 @@ class FastHttpSession(SessionState):
         except BadUrl as failure:
             template, outcome = self._nowhere(method, url), failure
         intended_ns = pace.intended()
-        if log is not None and self._departures is not None:
-            self._departures.give_way()  # only now, because other tasks may change the script's arguments
+        if log is not None and self.departures is not None:
+            self.departures.give_way()  # only now, because other tasks may change the script's arguments
         if recording.breaker is not None and recording.refuses():
             pace.refused()
             refused = self._without_answer(Trip(template, body), RequestFailure(_BREAKER_OPEN))
@@ -220,8 +220,8 @@ class FastHttpSession(SessionState):
                     response.sent_body = body
                     if log is not None:
                         note_response(log, before, response, catch_response, stream)
-                    if (log is not None or not head.is_plain) and self._departures is not None:
-                        self._departures.give_way()  # a plain exchange has too little code to gain from it
+                    if (log is not None or not head.is_plain) and self.departures is not None:
+                        self.departures.give_way()  # a plain exchange has too little code to gain from it
                     pace.returned(return_ns)
                     if not catch_response:
                         if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):

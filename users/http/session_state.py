@@ -46,7 +46,7 @@ class SessionState(Verbs):
         self.pace = open_load.new_pace(user)
         self._environment = user.environment
         self._pool = pool
-        self._departures = departures_of_this_thread() if pool.terms.hurries else None
+        self.departures = departures_of_this_thread() if pool.terms.hurries else None
         self._owns_pool = owns_pool
         #: The client that sends the `engine_mix` with `--engine`.
         self.fixed: Any = None
