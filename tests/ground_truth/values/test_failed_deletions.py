@@ -62,6 +62,11 @@ def test_a_stop_explains_only_the_attempt_that_it_interrupted():
         assert check((30, trace._replace(ending=Ending.STOPPED))).verdict == verdict
 
 
+def test_an_exception_after_a_reply_may_be_about_a_missing_entry():
+    for status, verdict in ((200, "unknown"), (204, "valid")):
+        assert check((30, http(status)._replace(ending=Ending.RAISED))).verdict == verdict
+
+
 def test_timeouts_and_injected_statuses_are_ordinary():
     assert check((30, http(504))).verdict == "valid"
     for status in (429, 503):

@@ -66,8 +66,8 @@ def _has_failed(step: Step) -> bool:
         return True
     if is_stopped or not step.source or trace.old_text:
         return False
-    has_reply = any(attempt.delivery is Delivery.ANSWERED for attempt in trace.attempts)
-    return not has_reply and (trace.ending is Ending.RAISED or not trace.attempts)
+    is_confirmed = HTTPStatus.NO_CONTENT in trace.statuses  # unlike a 200, it cannot wrap an error
+    return not is_confirmed and (trace.ending is Ending.RAISED or not trace.attempts)
 
 
 def _may_be_cut(step: Step, asked: Asked, in_flight_ns: int) -> bool:
