@@ -297,8 +297,8 @@ class Auditor:
         if proof.failure_status in _REFUSALS and declared.example is None:  # a name may have to be unique
             self.failure = Message(self.failure.text, "if the script's first body cannot be sent again, pass example=")
             self._renews_all = True
-        if proof.failure_exchange and not proof.failure_status:  # no response, as during a fault
-            return
+        if proof.failure_exchange and not proof.failure_status and not self._would_leave_objects:
+            return  # no response, as during a fault
         step = self.failure.next_step or "check the declaration"
         self.failure = Message(self.failure.sentence, f"{step} ({declared.source})")
         if is_last or self._would_leave_objects:
