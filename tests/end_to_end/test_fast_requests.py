@@ -66,8 +66,8 @@ class Shop(BaseHTTPRequestHandler):
 
     def do_POST(self):
         received = self.server.received[self.path]
-        received.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-        if self.path == "/lossy" and len(received) == 3:
+        received.append(order := json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+        if self.path == "/lossy" and received[2:3] == [order]:
             self.close_connection = True
         else:
             self.answer(201, "stored")

@@ -80,6 +80,10 @@ class TaskLoop(DefaultTaskSet):
                     continue
             else:
                 pace.has_yielded = False  # waiting for the reply has given the others their turn
+                if pace.departures is not None:
+                    pace.give_way()
+                    if user._state == LOCUST_STATE_STOPPING:
+                        return
             tasks = user.tasks
             if (count := len(tasks or ())) == 1:
                 task = tasks[0]

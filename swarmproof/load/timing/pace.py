@@ -31,6 +31,7 @@ from greenlet import greenlet as _Greenlet
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.users import think_by_pace
 from swarmproof.load.timing import due_sleep
+from swarmproof.load.timing.departures import Departures
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.records.recorder import recorder
 
@@ -68,7 +69,7 @@ def _sleep_s() -> float | None:
 class Pace:
     """One caller's clock. `ready_ns`: when it meant to go on."""
 
-    __slots__ = ("_greenlet", "_pause_end_ns", "_resumed_ns", "has_yielded", "ready_ns", "returned_ns")
+    __slots__ = ("_greenlet", "_pause_end_ns", "_resumed_ns", "departures", "has_yielded", "ready_ns", "returned_ns")
 
     def __init__(self) -> None:
         self._greenlet: Any = None  # whose pauses are told
@@ -78,6 +79,8 @@ class Pace:
         #: When the last request ended; 0 if it could not be sent.
         self.returned_ns = 0
         self.has_yielded = False  # it has waited for a reply since it thought last
+        #: Set by a client if the current task runs enough code to gain from `give_way`.
+        self.departures: Departures | None = None
 
     def intended(self) -> int:
         """When the request that is about to be sent was meant to be."""
@@ -170,6 +173,14 @@ class Pace:
         gevent.sleep(REFUSED_PAUSE_S)
         self.returned(monotonic_ns())
         self.returned_ns = 0
+
+    def give_way(self) -> None:
+        """Let the other users of this round end their tasks before the next begins. The wait is not think time."""
+        departures, self.departures = self.departures, None
+        if departures is not None and self._resumed_ns != _NOT_RUNNING:
+            self._end_work()
+            departures.give_way()
+            self._begin_work()
 
     def release(self) -> None:
         """The task waits for pushes instead of sending, so it must not hold on to an arrival."""

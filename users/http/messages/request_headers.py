@@ -86,8 +86,9 @@ class Layout:
             lines = (self._format % self._pick(values)).encode("latin-1")
         except UnicodeEncodeError:
             raise self._culprit(values) from None
-        # The only control characters must be the CR and LF that end each line.
-        if len(lines) - len(lines.translate(None, _CONTROLS)) != 2 * len(self._lines):
+        # The only control characters must be the CR and LF that end each line. The fixed parts are checked once.
+        is_clean = self._values is not None and "".join(values).isprintable()
+        if not is_clean and len(lines) - len(lines.translate(None, _CONTROLS)) != 2 * len(self._lines):
             raise self._culprit(values)
         if self._codings and not _texts(self._codings, values)[-1].strip().lower().endswith("chunked"):
             raise TypeError("the header Transfer-Encoding must end with chunked")
