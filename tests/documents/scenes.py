@@ -381,6 +381,7 @@ MEASURED = (
     "benchmarks.varied_traffic",
     "benchmarks.http_traffic",
     "benchmarks.http_traffic.paired",
+    "benchmarks.http_traffic.punctual",
     "benchmarks.grpc_calls",
     "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",
@@ -470,7 +471,6 @@ ELSEWHERE = {
         "a quarter of an hour together; shorter: tests/benchmarks/test_budgets.py",
     ),
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
-    "python -m benchmarks.http_traffic.punctual": "several minutes on a quiet machine",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
     "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "
