@@ -29,7 +29,7 @@ def copy_core(folder: Path) -> None:
         (path / "__init__.py" if path.is_dir() else path.with_suffix(".py")).write_text("raise ImportError(__name__)")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_plan_with_a_ledger_and_a_fault_needs_only_the_core(tmp_path: Path) -> None:
     copy_core(tmp_path / "core")
 

@@ -121,7 +121,7 @@ def test_a_number_that_cannot_be_compared_or_printed_is_damage(number: float) ->
     assert LoadInfo.from_json({"hub_lag_p99_s": number}).damaged == ["hub_lag_p99_s"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_no_value_of_the_wrong_type_leaves_a_run_valid(run: RunDirectory) -> None:
     store(run, STORED)
     assert judge(run, write=False).verdict == VALID
