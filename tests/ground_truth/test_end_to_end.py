@@ -45,7 +45,7 @@ def marks_of(case: Case) -> list[pytest.MarkDecorator]:
     return [] if case.way == MASTER else [pytest.mark.extended]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("case", [pytest.param(case, id=str(case), marks=marks_of(case)) for case in CASES])
 def test_a_run_agrees_with_the_log(tmp_path: Path, case: Case) -> None:
     if case.target in REQUIRES:

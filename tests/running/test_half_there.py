@@ -77,7 +77,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
     return call
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "damage", [one if one == "noise" else pytest.param(one, marks=pytest.mark.extended) for one in DAMAGES]
 )

@@ -130,7 +130,7 @@ def test_a_cluster_without_a_leader(tmp_path: Path, nodes: int) -> None:
             choose(running.targets, "leader", random.Random(1))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("keys", "message"),
     [

@@ -51,7 +51,7 @@ def test_the_postgres_url_leads_to_the_primary(nodes: int, start: Start) -> None
             assert (connection.info.port == cluster.members[0].port) == (nodes == 1)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_the_redis_url_and_sentinels_lead_to_the_master(nodes: int, start: Start) -> None:
     require("redis-server")

@@ -33,7 +33,7 @@ def test_a_limit_of_the_plan_is_the_experiment() -> None:
     assert room_for(2000, ["--max-clients=7"], "--max-clients") == []
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("kind", sorted(SCHEMES))
 def test_every_reference_server_takes_the_option(kind: str, tmp_path: Path) -> None:
     with Guard() as guard:

@@ -108,7 +108,7 @@ class Recorder(MisbehavingServer):
         self.send(peer, b"ACK")
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_packet_format_validation(unique_device_id: str, performance_tracker: Track) -> None:
     """Validates exact Phase 0 packet structure."""
     with Recorder() as recorder:
@@ -125,7 +125,7 @@ def test_packet_format_validation(unique_device_id: str, performance_tracker: Tr
     performance_tracker(result["happy_ms"])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_retry_intermittent_connection_failure(device: ServerProcess, unique_device_id: str) -> None:
     """Retry when first connection fails."""
     switch(device, "DISCONNECT,SUCCESS")
@@ -136,7 +136,7 @@ def test_retry_intermittent_connection_failure(device: ServerProcess, unique_dev
     assert result["happy_ms"] == []  # a retry is no happy path
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_retry_intermittent_timeout(device: ServerProcess, unique_device_id: str) -> None:
     """Retry when first attempt times out."""
     switch(device, "TIMEOUT,SUCCESS")
@@ -165,7 +165,7 @@ def test_all_attempts_timeout(device: ServerProcess, unique_device_id: str) -> N
     assert result["happy_ms"] == []
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_connection_refused(unique_device_id: str) -> None:
     """Failure when no server is listening."""
     with socket.socket() as bound:  # bound and not listening: nobody else can take the port

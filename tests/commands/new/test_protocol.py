@@ -79,7 +79,7 @@ def test_an_existing_file_is_left_as_it_is_and_nothing_is_written_beside_it(tmp_
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("plan.toml", "mine")]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_folder_that_is_a_file_is_told(tmp_path: Path) -> None:
     (tmp_path / "lines").write_text("mine")
     done = swarmproof("new", "protocol", "lines", directory=tmp_path)

@@ -63,7 +63,7 @@ def test_files_that_exist_are_left_alone(written: Written) -> None:
     assert "already exists and was not changed" in done.stderr
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_name_that_cannot_be_is_refused(written: Written, tmp_path: Path) -> None:
     done = run("swarmproof.commands.cli", "new", written.kind, "My-Own", directory=tmp_path)
     assert done.returncode == 3

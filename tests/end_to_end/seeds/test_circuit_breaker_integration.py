@@ -26,7 +26,7 @@ def transitions(run: Path) -> list[tuple[str, str]]:
     return [(line["from"], line["to"]) for line in lines_of(run) if line["from"] != line["to"]]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_breaker_transitions_with_real_connection_failures(tmp_path: Path) -> None:
     token_file = tmp_path / "token"
     token_file.write_text(TOKEN)

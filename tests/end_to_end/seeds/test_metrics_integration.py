@@ -27,7 +27,7 @@ def compare(columns: dict[str, tuple[float, float]]) -> None:
         assert abs(server - clients) <= 0.05 * max(server, clients), name
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_metrics_accuracy_under_load_with_failures(tmp_path: Path) -> None:
     token_file = tmp_path / "token"
     token_file.write_text(TOKEN)

@@ -177,7 +177,7 @@ def test_other_partitions_are_observed_and_healed(text: str, laboratory: Laborat
     assert "are cut" in record.observed
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "text",
     [

@@ -154,7 +154,7 @@ def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, t
     target.stop()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("nodes", "careless"), [(3, False), (1, True)])
 def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
     around: Surroundings, harness: Callable[..., Harness], nodes: int, careless: bool

@@ -145,7 +145,7 @@ def test_an_unfinished_ramp_is_noted(tmp_path):
     assert (run.code, run.observed("noted")) == (0, {(kinds.FEWER_USERS, "")})
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("plain_workers", [1, pytest.param(2, marks=pytest.mark.extended)])
 def test_a_worker_without_records_is_named(tmp_path, plain_workers):
     run = Run(tmp_path, "workers", 0, ["Steady"], plain_workers=plain_workers)

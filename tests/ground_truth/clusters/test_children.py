@@ -50,7 +50,7 @@ def case(behaviour, truth, *found, fault="", is_open=False, mark=pytest.mark.soa
     return pytest.param(behaviour, fault, (truth, set(found), is_open), id=name, marks=mark)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("behaviour", "fault", "expected"),
     [

@@ -91,7 +91,7 @@ def test_every_workload_and_kind_of_target_has_a_healthy_run() -> None:
     assert {kind for _, kind in PAIRS} == set(TARGET_KINDS)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("workload", "kind", "seed"), SIMULATED)
 def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> None:
     random = Random(f"{workload} {kind} {seed}")
@@ -104,7 +104,7 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
     assert untried - {damages.alter_value} == (OF_FINAL_READS if workload in WITHOUT_FINAL_READS else set())
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:
     with RealRun(real, tmp_path) as live:

@@ -120,7 +120,7 @@ WRITES = [
 @pytest.mark.parametrize(
     ("target", "workers", "is_stored", "seed"),
     [
-        pytest.param("gate", 0, False, 1, marks=pytest.mark.further),
+        pytest.param("gate", 0, False, 1, marks=pytest.mark.extended),
         *(pytest.param(*case, None if number % 2 else number, marks=EXTENDED) for number, case in enumerate(WRITES)),
     ],
 )

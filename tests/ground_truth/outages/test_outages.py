@@ -20,7 +20,7 @@ def test_a_sound_run_is_clean(name):
     assert results(SOUND[name], SEEDS) == {CLEAN: SEEDS}
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("name", BROKEN)
 def test_a_server_that_misbehaves_is_noticed(name):
     build, expected = BROKEN[name]

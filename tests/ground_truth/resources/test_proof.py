@@ -135,7 +135,7 @@ for options in json.loads(sys.argv[1]):
 """
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_invalid_arguments_are_refused_by_name():
     wrong = [
         ({"path": "/notes"}, "the first argument"),

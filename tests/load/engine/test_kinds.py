@@ -204,8 +204,7 @@ def conversation(kind: Kind, depth: int) -> Iterator[tuple[Conversation, Any, An
 portions = st.tuples(st.integers(1, 4), st.floats(0, 1), st.booleans())
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("F00D, framed")
+@pytest.mark.extended
 @settings(deadline=None, max_examples=12)
 @given(st.lists(portions, min_size=1, max_size=8), st.sampled_from([1, 4]))
 @pytest.mark.parametrize("kind", KINDS.values(), ids=list(KINDS))

@@ -179,7 +179,7 @@ def test_a_title_that_may_be_a_header_needs_a_delimiter(tmp_path: Path) -> None:
 CELL = st.lists(st.sampled_from([*'ab1 ,;|\t"\n', "```", "# ", "c0"]), max_size=4).map("".join)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(max_examples=200, deadline=None, derandomize=True)
 @given(st.data(), st.integers(1, 3), st.sampled_from(",;\t|"), st.booleans())
 def test_a_written_table_is_read_unchanged_or_refused(

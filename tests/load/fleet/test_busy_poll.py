@@ -48,7 +48,7 @@ def goes_round(within_s: float) -> bool:
     return bool(loop.iteration >= before + MANY_ROUNDS)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_loop_goes_round_while_it_is_on_and_sleeps_before_and_after(busy_poll: BusyPoll) -> None:
     assert not goes_round(within_s=1)
     for _ in range(2):

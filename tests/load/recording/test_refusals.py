@@ -64,7 +64,7 @@ def test_an_answer_that_comes_with_the_notice_says_that_the_server_had_begun() -
             second.get(timeout=10)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("text", [INTERNAL, AT_CAPACITY])
 def test_a_store_that_fails_while_a_write_is_proposed_may_have_applied_it(text: bytes) -> None:
     def serve(sock: Any) -> None:

@@ -54,8 +54,7 @@ def percentile_s(result: LocustRun, name: str, percent: float, kind: str = RESPO
     return LatencyStore.load(result.run).histogram(f"GET {name}", kind).percentiles_us((percent,))[0] / 1e6
 
 
-@pytest.mark.further
-@pytest.mark.extended_except("stock")
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
     [("Stock",), ("Fast", *WORKERS), ("Plain",), ("Ours", "--rate-counts", "tasks", "--depth", "2")],

@@ -55,7 +55,7 @@ def test_events_are_the_same_wherever_the_body_is_split(body: bytes, events: lis
         assert parsed(body, cuts) == events
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @seed(41)
 @settings(max_examples=400, deadline=None, database=None)
 @given(st.lists(st.sampled_from([*TOKENS, *[b"\ndata:"] * 6]), min_size=8, max_size=50).map(b"".join), st.data())

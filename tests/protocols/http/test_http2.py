@@ -67,7 +67,7 @@ def test_the_hpack_library_decodes_our_blocks(fields):
     assert hpack.Decoder().decode(block(*REQUEST, *fields), raw=True) == [*REQUEST, *fields]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(seeded, max_examples=300)
 @given(FIELDS, st.integers(0, 500), st.binary(max_size=4), st.integers(0, 3))
 def test_a_damaged_block_is_judged_as_by_the_hpack_library(fields, at, inserted, removed):
@@ -185,7 +185,7 @@ ANY_FRAME = st.builds(
 )
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @settings(seeded, max_examples=500)
 @given(st.lists(ANY_FRAME | st.just(head()), max_size=6), st.integers(1, 20))
 def test_any_frames_end_a_stream_at_most_once_however_they_are_split(sent, size):

@@ -60,7 +60,7 @@ def test_one_value_after_another_makes_the_same_histogram_as_all_at_once(recorde
     assert growing.histogram().pack() == Histogram.of(np.array(recorded, dtype=np.int64)).pack()
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @given(values)
 def test_where_ranks_need_no_rounding_percentiles_equal_those_of_the_library(recorded: list[int]) -> None:
     recorded = recorded * 100  # every whole percent is a whole rank

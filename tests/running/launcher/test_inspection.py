@@ -50,7 +50,7 @@ def test_an_imported_shape_is_found_and_a_required_option_is_no_obstacle(tmp_pat
     assert not inspect_locustfile([script]).has_shape
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_import_of_the_command_line_check_is_reused(tmp_path: Path) -> None:
     script = _script(tmp_path)
     read_arguments(["-f", str(script), "--colour", "red"], {})

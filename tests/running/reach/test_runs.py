@@ -127,7 +127,7 @@ def assert_reached(folder: Path, verdict: Verdict, *names: str) -> None:
     assert (verdict.exit_code, check.verdict, check.evidence["reached"]) == (0, "valid", list(names))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_load_on_the_real_server_says_nothing_about_the_target(tmp_path: Path, outside: Outside) -> None:
     real = outside()
     verdict = run(tmp_path, [target("app")], kill("app"), task=GET_REAL, before=SETUP, real=real)

@@ -36,7 +36,7 @@ def start(folder: Path, on_hangup: signal.Handlers, *options: str) -> closing[Co
         return closing(Command("run", write_plan(folder), *options, directory=folder))
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.extended)])
 def test_a_terminated_run_can_be_checked(tmp_path: Path, number: signal.Signals) -> None:
     with start(tmp_path, signal.SIG_DFL, "-t", "200s", "--fault", "pause app @100s for 1s") as command:

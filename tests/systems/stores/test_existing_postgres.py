@@ -95,7 +95,7 @@ def assert_read_then_removed(path: Path) -> None:
     assert any(one.final and one.out for one in operations)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_run_leaves_nothing_behind(pair: Pair, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     url = pair.url.replace("postgres", "postgresql+psycopg") + "?sslmode=require&target_session_attrs=read-write"
     run = run_store(url, tmp_path)

@@ -46,7 +46,7 @@ def settled(measure):
     return values[-1]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_scripts_have_the_same_results_as_with_grpcio(server, stubs, sample):
     command = [sys.executable, "-P", scripts.__file__, f"127.0.0.1:{server.port}"]
     theirs = subprocess.run(

@@ -199,7 +199,7 @@ def test_a_connection_that_was_left_while_it_idled_costs_no_request() -> None:
     assert not heard.bad
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_silent_server_is_given_up_and_a_slow_one_is_not() -> None:
     class Hasty(FastHttpUser):
         abstract = True

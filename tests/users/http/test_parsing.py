@@ -43,7 +43,7 @@ def compare(data: bytes) -> bool:
     return head is not None
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @given(
     st.sampled_from([b"200 OK", b"200", b"200 ", b"200  a b ", b"204 x", b"205 x", b"304 x", b"302 x", b"503 \xe9"]),
     st.lists(LINES, max_size=3),

@@ -129,7 +129,7 @@ def test_state_recovery_leaves_payloads_as_the_server_emitted_them(service):
         assert next(user.client.pushes("meanwhile", timeout=10)) == 1
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_connection_lasts_as_long_as_the_pings(service):
     with guest(f"{service.url}/impatient", namespaces=()) as (user, events):
         user.client.listen(3)  # longer than the ping timeout

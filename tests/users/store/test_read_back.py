@@ -151,7 +151,7 @@ def test_catch_up_waits_also_for_writes_that_were_overtaken(run: RunDirectory) -
     assert shown(run) == [[1, 2, 3]]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize("user_class", [Everything, WithPositions])
 @pytest.mark.parametrize("in_time", [True, False])
 def test_a_replica_is_late_only_after_the_deadline(user_class: Any, in_time: bool, run: RunDirectory) -> None:

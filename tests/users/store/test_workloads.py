@@ -122,7 +122,7 @@ def test_a_message_may_come_twice(run: RunDirectory) -> None:
     assert loaded(run, "queue", "--bug", "message-twice").verdict == VALID
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_a_lock_whose_tokens_nobody_checks_is_unknown(run: RunDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(StructuresStore, "guarded_write", Store.guarded_write)
     found = loaded(run, "lock")

@@ -21,7 +21,7 @@ from tests.commands.new.api.test_clean_up import verdict_in
 from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_briefly
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("refuses", "users"), [(True, 1), (False, 10)])
 def test_an_application_that_refuses_overlapping_writes_gets_one_user(app, tmp_path, refuses, users) -> None:
     writing = threading.Lock()
@@ -50,7 +50,7 @@ def test_the_fault_follows_the_proofs_and_needs_no_run_time(request_s, failure) 
     assert pace.fault_at_s > 200 * request_s
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(("status", "fields"), [(500, "['body', 'title']"), (422, None)])
 def test_updates_that_get_server_errors_stay_in_the_load(app, tmp_path, status, fields) -> None:
     app.description, app.intercept = description(FOLDERS), lambda method, *_: method == "PATCH" and (status, {})

@@ -43,7 +43,7 @@ def test_all_traits_are_proved(tmp_path):
     assert (proved, app.alive()) == (dict.fromkeys(collections, "['note', 'text']"), [])
 
 
-@pytest.mark.further
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("seed", "count", "way"),
     [

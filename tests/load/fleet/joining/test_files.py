@@ -61,7 +61,7 @@ def task():
     assert packed.variables == ["A", "B", "C"]
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_import_shows_modules_and_files_that_the_source_does_not():
     script = """
 import glob, sys, locust

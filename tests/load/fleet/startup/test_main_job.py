@@ -206,7 +206,7 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: i
     assert process.stop(WITHIN_S) == (2 if 2 in codes else 4)
 
 
-@pytest.mark.further
+@pytest.mark.extended
 def test_the_supervisor_does_not_import_locust() -> None:
     nodes = ast.walk(ast.parse(inspect.getsource(main_job)))
     imports = [ast.unparse(node) for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
