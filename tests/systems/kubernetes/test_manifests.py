@@ -243,7 +243,7 @@ def test_a_syntax_error_does_not_quote_the_file(tmp_path: Path) -> None:
     assert "plainword" not in str(error.value)
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_damaged_manifest_is_refused_or_isolated(tmp_path: Path) -> None:
     @seed(1)
     @settings(max_examples=30, deadline=None, database=None)

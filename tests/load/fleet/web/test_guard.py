@@ -224,7 +224,7 @@ def test_a_refused_start_changes_nothing_and_is_a_400_except_for_the_form(ui: Ui
     assert ui.inspect() == before
 
 
-@pytest.mark.extended
+@pytest.mark.further
 def test_a_script_sets_harmless_options(tmp_path: Path) -> None:
     form = START | {"stop_timeout": "2", "reset_stats": "true", "run_dir": "here", "tags": "second"}
     with guarded_ui(tmp_path, *LOCUST) as ui:
