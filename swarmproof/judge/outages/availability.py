@@ -3,6 +3,7 @@
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -25,6 +26,8 @@ GAP_S: Final = GAP_NS / NS_PER_S
 STALLED_S: Final = WAIT_NS / NS_PER_S
 #: A shorter wait is no hang, unless a fault has just begun.
 HANGS_S: Final = 1.0
+#: It takes more waits than this to show that events or pushes come regularly.
+REGULAR_WAITS: Final = 5
 #: Within a burst, the next success is taken to come after at most so many of its mean intervals.
 _INTERVALS: Final = 5
 #: So many bursts of successes are coalesced before more names are read.
@@ -214,6 +217,37 @@ class Availability(Timeline):
     def waits_in(self, begin_s: float, end_s: float) -> list[Sign]:
         """Return the waits that began in this period."""
         return self.waits[bisect_left(self.waits, (begin_s,)) : bisect_left(self.waits, (end_s,))]
+
+    def may_be_idle(self, sign: Sign) -> bool:
+        """Whether it is only the interval before a push, in which the server may have had nothing to send.
+
+        A push is overdue if its name came regularly, and far more often, in the baseline or in the rest of the load.
+        The p99 of the intervals does not show that, since those within a batch of pushes outnumber the pauses.
+        """
+        if sign.ending not in (Ending.SUCCEEDED, Ending.ABANDONED) or not (pauses := self._push_pauses):
+            return False
+        at_s, since_s = (sign.first_s + sign.last_s) / 2, self.successes.firsts[0]
+        length_s = min(self.successes.after(at_s), sign.ended_s) - max(self.successes.before(at_s), since_s)
+        other_s = next((end_s - begin_s for begin_s, end_s in pauses if not begin_s <= at_s <= end_s), 0.0)
+        samples = (self._baseline_pause_s, self.usual_until - since_s), (other_s, self.end_s - since_s - length_s)
+        return not any(
+            max(longest_s, GAP_S) < min(length_s / STALL_FACTOR, observed_s / REGULAR_WAITS)
+            for longest_s, observed_s in samples
+        )
+
+    @cached_property
+    def _push_pauses(self) -> list[tuple[float, float]]:
+        """The period after each burst of pushes, longest first. Empty if the timeline has response times."""
+        evidence, successes = self.latency.evidence, self.successes
+        timed = set(self.request_names) - evidence.one_way
+        if not (timed and timed <= evidence.intervals and successes.firsts):
+            return []
+        pauses = zip(successes.lasts, [*successes.firsts[1:], self.end_s], strict=True)
+        return sorted(pauses, key=lambda pause: pause[0] - pause[1])
+
+    @cached_property
+    def _baseline_pause_s(self) -> float:
+        return max(min(end_s, self.usual_until) - begin_s for begin_s, end_s in self._push_pauses)
 
     def _read(self, names: Sequence[str], history: UserHistory | None, pause: Pause) -> tuple[_Bursts, list[Burst]]:
         """Return the successes, and the bursts that failed or were slow."""

@@ -74,6 +74,8 @@ class Outage:
     chance: float = 0.0
     #: When the last request that hung in an outage was given up. That is the client's timeout, and no recovery time.
     timed_out_s: float = 0.0
+    #: With `OPEN`: whether it missed the deadline only by the lack of irregular pushes.
+    may_be_idle: bool = False
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""
@@ -108,6 +110,11 @@ class Outage:
     def last_s(self) -> float:
         """When a request last failed or waited in an outage; 0 without one."""
         return max((part.last_s for part in self.incidents), default=0.0)
+
+    @property
+    def proven_until_s(self) -> float:
+        """The same as `last_s`, without the waits for irregular pushes."""
+        return max((part.proven_until_s for part in self.incidents), default=0.0)
 
 
 @dataclass(slots=True)
@@ -201,7 +208,7 @@ class Impact:
         """The time from the fault until a request last failed or waited."""
         if self.fault.kind in IN_TURN:
             return self.outage_at_least_s
-        return round(max([0.0, *(outage.last_s - self.begin_s for outage in self.outages.values())]), 4)
+        return round(max([0.0, *(outage.proven_until_s - self.begin_s for outage in self.outages.values())]), 4)
 
     @property
     def is_exact(self) -> bool:
@@ -309,7 +316,10 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
         is_late = min(part.last_s, impact.next_s, line.end_s) >= deadline_s
         return is_late and not is_brief_relapse and part.symptom != IDLE
 
-    if any(map(misses_deadline, found)):
+    late = list(filter(misses_deadline, found))
+    if late and all(part.proven_until_s < deadline_s for part in late):
+        outage.state, outage.may_be_idle = State.OPEN, True
+    elif late:
         outage.state = State.FAILS
         if all(part.symptom in (FAILED, HUNG) for part in found):
             outage.stuck_since_s = _stuck_since_s(line, impact, outage.last_s)

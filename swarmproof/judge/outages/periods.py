@@ -62,6 +62,13 @@ class Incident:
     chance: float = 1.0
     #: Whether it is a silence that began when users became blocked in their client.
     has_blocked_users: bool = False
+    #: From when on its only sign is the lack of irregular pushes; 0 if it has no other.
+    idle_since_s: float = math.inf
+
+    @property
+    def proven_until_s(self) -> float:
+        """Until when it is known to have lasted; 0 if the server may have been idle throughout."""
+        return min(self.last_s, self.idle_since_s)
 
     @property
     def is_doubtful(self) -> bool:
@@ -76,7 +83,7 @@ class Incident:
     @property
     def at_least_s(self) -> float:
         """How long it lasted at least."""
-        return 0.0 if self.is_doubtful else max(self.last_s - self.first_s, 0.0)
+        return 0.0 if self.is_doubtful else max(self.proven_until_s - self.first_s, 0.0)
 
     def lies_within(self, begin_s: float, end_s: float, spare_s: float = STALLED_S) -> bool:
         """Whether all its requests failed or waited in this period."""
@@ -120,10 +127,16 @@ def outages_around(
                 earlier = line.waits_in(first_s - _HELD_S, first_s)
                 first_s = min([first_s, *(wait.first_s for wait in earlier if abs(wait.ended_s - last_s) < STALLED_S)])
             begin_s = max(successes.before(first_s, needed) - blur_s, min(line.begin_s, first_s))
-            # A slow failure shows only that the server was down when it was sent.
-            down_s = max(first_s, *(sign.sent_s if sign.ending is None else sign.last_s for sign in part))
+            down_s = max(first_s, _down_s(part))
             bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
-            yield Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
+            found = Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
+            proven = [sign for sign in part if not line.may_be_idle(sign)]
+            yield found if len(proven) == len(part) else replace(found, idle_since_s=max(_down_s(proven) - blur_s, 0))
+
+
+def _down_s(signs: Iterable[Sign]) -> float:
+    """Return when these last show the server down; 0 without any. A slow failure shows that only when it was sent."""
+    return max((sign.sent_s if sign.ending is None else sign.last_s for sign in signs), default=0.0)
 
 
 def _series(line: Availability, troubles: Collection[Period], whole: Availability) -> Iterator[list[Sign]]:

@@ -18,6 +18,7 @@ from itertools import accumulate
 from typing import Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.judge.outages.availability import REGULAR_WAITS
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.periods import IDLE, STALLED, Incident, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
@@ -35,8 +36,6 @@ _ENOUGH_S: Final = 0.5
 _ENOUGH_FIRST_S: Final = 1e-6
 #: A wait that never ended is remarkable if it lasted this many times as long as any that did.
 _BEYOND_LONGEST: Final = 1.5
-#: Slow events are regular if they came in so many different seconds. All users may get the same ones.
-_REGULAR_SECONDS: Final = 5
 #: The waits for data and for an event that one pause causes differ by less than this.
 _SAME_S: Final = 0.5
 
@@ -66,7 +65,8 @@ class _Usual:
     @property
     def is_regular(self) -> bool:
         """Whether there were too many waits for their lengths to be chance."""
-        return self._total_s.get(0, 0.0) >= _ENOUGH_S or len(self._long) > _REGULAR_SECONDS
+        # All users may get the same events, so the long waits that ended in one second count once.
+        return self._total_s.get(0, 0.0) >= _ENOUGH_S or len(self._long) > REGULAR_WAITS
 
     def quantile_s(self, share: float, without_second: int | None) -> float | None:
         """Leave out the long waits that ended about then, since they had the same cause. None without enough others."""

@@ -90,6 +90,11 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             return Message(text, f"give the requests {timeout}")
         text = f"did not recover in time, but {cause.omission.value.text}"
         return Message(text, "let the script connect and log in again after a lost connection", details=text)
+    if outage.may_be_idle:
+        return Message(
+            "was quiet until after the deadline, and its pushes are too irregular to tell idle time from an outage",
+            "define sent_at(payload) to measure delivery times, or let the server push more often",
+        )
     names = [
         name for name, other in impact.outages.items() if other.state is State.FAILS and other.is_late == outage.is_late
     ]
@@ -242,7 +247,7 @@ def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> Message |
     outages: list[tuple[float, float, ScriptCause | None]] = []
     for impact in case.impacts:
         for outage in impact.outages.values():
-            took_s = outage.at_least_s if impact.fault.kind in IN_TURN else outage.last_s - impact.begin_s
+            took_s = outage.at_least_s if impact.fault.kind in IN_TURN else outage.proven_until_s - impact.begin_s
             outages.append((impact.begin_s, took_s, outage.script_cause))
     unplanned = (incident for incident in case.unplanned_outages if not incident.is_doubtful)
     outages += [(incident.begin_s, incident.at_least_s, _script_cause(case, incident)) for incident in unplanned]
