@@ -107,7 +107,7 @@ class FaultEngine:
         self._load_start_ns: int | None = None
         #: Returns why scheduled faults must wait, or "".
         self.hold: Callable[[], str] = str
-        self._has_held = False
+        self._held_until_ns = 0
         self._scheduler: threading.Thread | None = None
         self._waiting: list[threading.Thread] = []
 
@@ -209,13 +209,20 @@ class FaultEngine:
 
     def _follow(self, schedule: list[ScheduledFault]) -> None:
         assert self._load_start_ns is not None
-        for scheduled in schedule:
+        delay_s = 0.0
+        for planned in schedule:
+            planned_ns = self._load_start_ns + int(planned.due_s * 1e9)
+            if delay_s and self._catches_up(planned_ns):
+                delay_s = 0.0
+            scheduled = planned._replace(due_s=planned.due_s + delay_s)
+            with self._lock:
+                self._pending[scheduled.id] = scheduled
             due_ns = self._load_start_ns + int(scheduled.due_s * 1e9)
             spec = scheduled.spec
             record = FaultRecord(
                 scheduled.id, spec.kind, spec.target, requested_ns=due_ns, elapsed_s=scheduled.due_s, how=spec.how
             )
-            if self._ending.wait(max((due_ns - time.monotonic_ns()) / 1e9, 0.0)):
+            if self._ends_before(due_ns):
                 record.error = f"the load ended before it was due at {show_s(scheduled.due_s)}"
                 self._write(record)
                 continue
@@ -231,6 +238,16 @@ class FaultEngine:
                     self._write(record)
             else:
                 self._carry_out(record, scheduled.spec)
+                # Faults that the plan keeps apart must not all be injected at the moment when `hold` releases them.
+                delay_s = max(delay_s, round((self._held_until_ns - planned_ns) / 1e9, 3))
+
+    def _ends_before(self, due_ns: int) -> bool:
+        """Wait until that time, and return whether the load ended first."""
+        return self._ending.wait(max((due_ns - time.monotonic_ns()) / 1e9, 0.0))
+
+    def _catches_up(self, planned_ns: int) -> bool:
+        """Wait for a fault's planned time, and return whether the delayed faults before it are over by then."""
+        return time.monotonic_ns() < planned_ns and not self._ends_before(planned_ns) and not self._unfinished()
 
     def _carry_out(self, record: FaultRecord, spec: FaultSpec) -> None:
         try:
@@ -290,9 +307,10 @@ class FaultEngine:
             self._ending.wait(LOOK_AGAIN_S)
 
     def _why_held(self) -> str:
-        if (reason := self.hold()) and not self._has_held:
-            self._has_held = True
-            self._say(f"faults are delayed because {reason}")
+        if reason := self.hold():
+            if not self._held_until_ns:
+                self._say(f"faults are delayed because {reason}")
+            self._held_until_ns = time.monotonic_ns()
         return reason
 
     def _hit_by(self, spec: FaultSpec) -> Sequence[Target]:

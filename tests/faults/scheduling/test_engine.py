@@ -94,6 +94,37 @@ def test_a_schedule_is_carried_out_from_the_start_of_the_load(sleeper: CommandTa
 
 
 @pytest.mark.further
+@pytest.mark.parametrize(("second_s", "heal_after_s"), [(0.9, 0.05), (1.2, 0.5)], ids=["overdue", "would-overlap"])
+def test_delayed_faults_keep_their_distance(sleeper, harness, second_s, heal_after_s):
+    seen, start_ns, held_s = harness(sleeper), time.monotonic_ns(), []
+
+    def hold():
+        if not held_s or held_s[-1] < 1:
+            held_s.append((time.monotonic_ns() - start_ns) / 1e9)
+            return "the users are logging in"
+        return ""
+
+    seen.engine.hold = hold
+    specs = [FaultSpec("pause", "sleeper", at_s=at_s, heal_after_s=heal_after_s) for at_s in (0.0, second_s)]
+    seen.engine.begin(build_schedule(specs, 1, None), start_ns)
+    wait_until(lambda: any(record.id == 2 and record.took_effect for record in seen.written), "the second fault")
+    seen.engine.end_load()
+    assert seen.last(1).elapsed_s >= 1
+    assert seen.last(2).elapsed_s >= 1 + second_s
+
+
+@pytest.mark.extended
+def test_a_fault_keeps_its_time_if_the_delayed_ones_are_over(sleeper, harness):
+    seen, reasons = harness(sleeper), iter(["the users are logging in"])
+    seen.engine.hold = lambda: next(reasons, "")
+    specs = [FaultSpec("pause", "sleeper", at_s=at_s, heal_after_s=AT_ONCE) for at_s in (0.0, 105.0)]
+    seen.engine.begin(build_schedule(specs, 1, None), time.monotonic_ns() - 100 * 10**9)  # the first is 100 s late
+    wait_until(lambda: any(record.id == 2 and record.took_effect for record in seen.written), "the second fault")
+    seen.engine.end_load()
+    assert 105 <= seen.last(2).elapsed_s < 205
+
+
+@pytest.mark.further
 def test_what_was_not_due_before_the_end_did_not_take_effect(sleeper: CommandTarget, harness: MakeHarness) -> None:
     seen = harness(sleeper)
     schedule = build_schedule([FaultSpec("kill", "sleeper", at_s=at_s) for at_s in (100.0, 200.0)], 1, None)
