@@ -18,7 +18,7 @@ from swarmproof.core.fleet_key import KEY_VARIABLE, FleetKeyError, fleet_key, ke
 from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.curve import find_master, key_pairs, secure_worker
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
-from swarmproof.load.locust_adapter.channel.sockets import around_download, prepare_sockets, socket_of
+from swarmproof.load.locust_adapter.channel.sockets import around_download, prepare_sockets, quiet_retries, socket_of
 from swarmproof.records.plain_text import printable
 
 #: Where ZeroMQ asks whether a client is allowed (RFC 27, ZAP). Without a socket there, it allows every client.
@@ -68,7 +68,8 @@ def checking_key(host: str, port: int) -> Iterator[None]:
 
     greenlet = gevent.spawn(diagnose)
     try:
-        yield
+        with quiet_retries():  # sends fail once ZeroMQ has seen that the master uses another mechanism
+            yield
     finally:
         greenlet.kill(block=False)
 

@@ -48,10 +48,10 @@ class _Introducer:
             script=describe_script(runner.environment, self._start_folder),
         )
         runner.register_message(DECISION, self._on_decision)
-        runner.send_message(INTRODUCTION, self._introduction)
         # A supervisor's workers have its key, and the agent of a pod would take the check for the worker's connection.
         has_same_key = is_planned(runner.environment.parsed_options)
         with nullcontext() if has_same_key else checking_key(runner.master_host, runner.master_port):
+            runner.send_message(INTRODUCTION, self._introduction)
             yield
         if self._is_admitted:
             logger.info("joined as worker %s", runner.client_id)  # the master's name for it

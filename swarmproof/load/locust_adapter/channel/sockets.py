@@ -1,12 +1,14 @@
 """Hooks into every ZeroMQ socket of Locust, including those of a reset connection and of `-f -`."""
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+import logging
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from locust import argument_parser
 from locust.rpc.zmqrpc import BaseSocket
 from locust.runners import MasterRunner, WorkerRunner
+from locust.util import exception_handler
 
 from swarmproof.load.locust_adapter.patches import Function, around
 
@@ -27,6 +29,20 @@ def around_download(context_of: Callable[[str, int], AbstractContextManager[obje
     def download_within(download: Function, host: str, port: int) -> Any:
         with context_of(host, port):
             return download(host, port)
+
+
+@contextmanager
+def quiet_retries() -> Iterator[None]:
+    """Keep Locust from logging a traceback for each send that it retries. The last failure is still raised."""
+
+    def has_no_traceback(record: logging.LogRecord) -> bool:
+        return not record.exc_info
+
+    exception_handler.logger.addFilter(has_no_traceback)
+    try:
+        yield
+    finally:
+        exception_handler.logger.removeFilter(has_no_traceback)
 
 
 def socket_of(runner: Any) -> Any:

@@ -2,6 +2,8 @@
 
 import io
 import signal
+import socketserver
+import threading
 import zipfile
 from contextlib import suppress
 
@@ -122,7 +124,34 @@ def test_the_key_applies_to_locust_with_the_extension(fleet, program, key):
         worker.wait_for_log("listening", WITHIN_S)
         assert "WARNING" not in worker.log()
     else:
-        assert (worker.wait(WITHIN_S), KEY_VARIABLE in worker.log(), "Traceback" in worker.log()) == (3, True, False)
+        assert_refused(worker)
+
+
+def assert_refused(worker):
+    code, log = worker.wait(WITHIN_S), worker.log()
+    assert (code, KEY_VARIABLE in log, "Traceback" in log) == (3, True, False), log
+
+
+class Greeter(socketserver.StreamRequestHandler):
+    """Offers CURVE and stays connected. A real master usually disconnects before the worker has read its greeting."""
+
+    def handle(self):
+        with suppress(OSError):
+            self.wfile.write((b"\xff" + bytes(8) + b"\x7f\x03\x01CURVE").ljust(64, b"\0"))
+            self.rfile.read()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("program", ["locust", f"{LOCUST_PROGRAM} -f -"])
+def test_a_worker_whose_sends_fail_for_lack_of_a_key_prints_no_traceback(tmp_path, program):
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Greeter) as master, Machines(tmp_path) as machines:
+        threading.Thread(target=master.serve_forever, daemon=True).start()
+        try:
+            machines.write("worker", SENT)
+            port = master.server_address[1]
+            assert_refused(machines.start("worker", f"{program} --worker --master-port {port}", None))
+        finally:
+            master.shutdown()
 
 
 @pytest.mark.extended
