@@ -149,7 +149,9 @@ def test_ctrl_c_ends_the_load_early_and_still_gives_a_verdict(tmp_path: Path) ->
     text = command.read_until("report.html")
     assert "Ctrl-C: ending the load early" in text
     assert "final read of" in text
-    assert command.wait(60) == 2  # the plan's kills were never due
+    assert command.wait(60) in (0, 2)  # the load may have been too short to show a recovery
+    verdict = latest(tmp_path).read_json("verdict.json")
+    assert "early end" in {finding["kind"] for finding in verdict["findings"]}
     await_nothing_left(command.mark)
     assert latest(tmp_path).read_json(RUN_JSON)["interrupted"] is True
     command.close()

@@ -125,7 +125,7 @@ def test_the_tests_and_their_children_import_the_installed_wheel() -> None:
 @pytest.mark.extended
 def test_csv_html_and_log_files_hold_the_whole_run(runner: Runner) -> None:
     files = ("--csv", "out/x", "--csv-full-history", "--html", "out/x.html", "--logfile", "x.log", "-L", "DEBUG")
-    runner.run("Visitor", "--headless", *LOAD, *files, code=int(runner.is_plain))
+    runner.run("Visitor", "--headless", *LOAD, *files, code=1 if runner.is_plain else 2)  # /missing never works
     truth = runner.truth()
     assert runner.counts("out/x") == runner.recorded() == truth
     (failure,) = runner.rows("out/x_failures.csv")

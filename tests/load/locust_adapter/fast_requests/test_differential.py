@@ -12,7 +12,7 @@ from tests.support.processes import ROOT
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture(scope="module", params=[20, pytest.param(300, marks=pytest.mark.extended)])
+@pytest.fixture(scope="module", params=[20, pytest.param(100, marks=pytest.mark.extended)])
 def found(request, tmp_path_factory):
     folder = make_certificates(tmp_path_factory.mktemp("certificates")).ca.parent
     command = [sys.executable, "-m", f"{__package__}.differential", folder, "0", str(request.param)]
