@@ -277,7 +277,7 @@ class Fault:
         raise NotImplementedError
 
     def observed(self, victim: Member) -> str | None:
-        """Return the effect on one node, such as `n1 is down: it was killed by SIGKILL`; None if it is not visible."""
+        """Return the effect on one node, such as `n1 was killed by SIGKILL`; None if it is not visible."""
         return None
 
     def heal(self, victim: Member) -> None:

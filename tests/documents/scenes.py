@@ -61,7 +61,7 @@ SCENES = {
             Step(
                 'swarmproof run shout.toml -u 50 --fault "kill shout @3s restart 500ms"',
                 'swarmproof run shout.toml -u 50 -t 7s --fault "kill shout @2s restart 200ms"',
-                ("it was killed by SIGKILL", "shout is back", "1 of 1 faults took effect"),
+                ("shout was killed by SIGKILL", "shout is back", "1 of 1 faults took effect"),
             ),
         ),
     ),

@@ -10,11 +10,11 @@ Screenshots go to test-reports/screenshots/, which CI keeps.
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from playwright.sync_api import BrowserContext, Page, expect, sync_playwright
+from playwright.sync_api import BrowserContext, Error, Page, expect, sync_playwright
 
 from tests.support.components import require
 from tests.support.processes import ROOT
@@ -93,7 +93,8 @@ def chromium(profile: Path, **options: Any) -> Iterator[Chromium]:
             yield Chromium(context)
         except Exception as error:
             for place, page in enumerate(context.pages):
-                error.add_note(f"{page.url} (screenshot: {keep(page, f'failed-{profile.name}-{place}')})")
+                with suppress(Error):  # a failed screenshot must not replace the test's error
+                    error.add_note(f"{page.url} (screenshot: {keep(page, f'failed-{profile.name}-{place}')})")
             raise
         finally:
             context.close()

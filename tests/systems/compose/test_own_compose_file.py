@@ -20,6 +20,8 @@ pytestmark = [pytest.mark.containers, pytest.mark.timeout(900)]
 MASTER = "http://127.0.0.1:8089"
 NODES = ("raft1", "raft2", "raft3")
 DEADLINE_S = 120
+#: Without a limit, the containers would take all CPU time from the tests that run beside this one.
+RATE_PER_S = 100
 
 
 def compose(*arguments: str | Path) -> str:
@@ -52,7 +54,7 @@ def leader_among(nodes: set[str]) -> str:
 
 
 def wait_for_commits(node: str, leader: str) -> None:
-    wanted = sample(leader, "raft_commit_index") + 200
+    wanted = sample(leader, "raft_commit_index") + 100
     wait_until(lambda: sample(node, "raft_commit_index") > wanted, f"new commits at {node}", DEADLINE_S)
 
 
@@ -83,7 +85,8 @@ def stop(folder: Path) -> dict:
 
 def test_a_leader_kill_and_restarted_workers_are_valid(stack: None, tmp_path: Path) -> None:
     wait_until(lambda: len(ask_master("/stats/requests")["workers"]) == 2, "two workers", DEADLINE_S)
-    assert requests.post(f"{MASTER}/swarm", {"user_count": 8, "spawn_rate": 8}, timeout=DEADLINE_S).json()["success"]
+    form = {"user_count": 8, "spawn_rate": 8, "rate": RATE_PER_S}
+    assert requests.post(f"{MASTER}/swarm", form, timeout=DEADLINE_S).json()["success"]
     first = leader_among(set(NODES))
     wait_for_commits(first, first)
     assert [worker["user_count"] for worker in ask_master("/stats/requests")["workers"]] == [4, 4]
