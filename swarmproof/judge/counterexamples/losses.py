@@ -131,6 +131,7 @@ def _loss_of(case: Case, row: int) -> Loss:
     if not node or not before or case.node_names:  # the node is an application's, or one of several clusters'
         return Loss("", node)
     present = before[-1]
+    leaders += _elected_after_the_load(case, leaders[-1])
     if unsynced := _lost_with_the_power(case, leaders, node, present, call_ns):
         return unsynced
     if _short(present) != node:
@@ -147,6 +148,15 @@ def _loss_of(case: Case, row: int) -> Loss:
         return Loss(NOT_REPLICATED, node, _short(after), waited_s, at_ns=after.at_ns)
     ends = [moment_of(fault) for fault in _faults_of(case, node, from_ns=call_ns) if fault.kind in _ENDS_A_PROCESS]
     return Loss(NOT_STORED, node, at_ns=ends[0]) if ends else Loss("", node)
+
+
+def _elected_after_the_load(case: Case, last: Leader) -> Iterator[Leader]:
+    """The log of leaders ends with the load, but the record of a fault also has a later election."""
+    for fault in case.faults:
+        took_s = fault.figures.get("new_leader_s")
+        if took_s is not None and fault.before.get("leader") == last.leader and fault.after.get("term", 0) > last.term:
+            at_ns = fault.requested_ns + int(took_s * NS_PER_S)
+            yield Leader(at_ns, last.cluster, fault.after.get("leader"), fault.after["term"])
 
 
 def _lost_with_the_power(case: Case, leaders: list[Leader], node: str, present: Leader, call_ns: int) -> Loss | None:

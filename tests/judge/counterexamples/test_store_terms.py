@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.counterexamples.losses import EMPTIED, NOT_REPLICATED, losses
+from swarmproof.judge.counterexamples.losses import EMPTIED, NOT_REPLICATED, NOT_STORED, losses
 from swarmproof.judge.counterexamples.store_terms import (
     explain_gone,
     explain_losses,
@@ -75,6 +75,15 @@ def test_what_a_dead_leader_had_not_passed_on() -> None:
         f"promoted after 0.7 s. `{SETTING}` prevents it.",
         "page": PAGE,
     }
+
+
+@pytest.mark.parametrize(("elected", "why", "successor"), [("n2", NOT_REPLICATED, "n2"), ("n1", NOT_STORED, "")])
+def test_an_election_after_the_load_explains_a_loss(elected, why, successor):
+    late = case([*appends(1, 4.8), *finals("1;")], (0, "n1"), (5.1, None))
+    (kill,) = late.faults
+    kill.before, kill.after = {"leader": "n1", "term": 1}, {"leader": elected, "term": 2}
+    kill.figures["new_leader_s"] = 9.0
+    assert [(loss.why, loss.leader_after) for loss in losses(late)] == [(why, successor)]
 
 
 def test_each_kind_of_operation_has_its_word() -> None:
