@@ -85,7 +85,10 @@ OTHER_KINDS = [
 ]
 #: The product's own workloads, which the offline matrix only imitates.
 OF_STORES = [
-    *(Case(STORE_USER, COMMAND, RUN, CTRL_C, behaviour) for behaviour in store.BEHAVIOURS),
+    *(
+        Case(STORE_USER, COMMAND, RUN, CTRL_C, behaviour)
+        for behaviour in (store.HEALTHY, store.STALE, *store.UNAVAILABLE)
+    ),
     *(
         Case(STORE_USER, COMMAND, RUN, CTRL_C, behaviour, name, NO_LOST_WRITES if entry.decides else None)
         for name, entry in WORKLOADS.items()

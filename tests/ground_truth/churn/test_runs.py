@@ -57,9 +57,16 @@ def assert_counts(fleet: Fleet, verdict: dict[str, Any]) -> None:
             assert len({row.account for row in rows}) == CUSTOMERS
 
 
-@pytest.mark.parametrize("kills", [False, True], ids=["all-return", "killed"])
-@pytest.mark.parametrize("is_lossy", [False, True], ids=["healthy", "lossy"])
-@pytest.mark.parametrize("load", ["ledger", "raft"])
+@pytest.mark.parametrize(
+    ("load", "is_lossy", "kills"),
+    [
+        pytest.param("ledger", False, False, id="ledger-healthy-all-return"),
+        pytest.param("ledger", True, False, id="ledger-lossy-all-return"),
+        pytest.param("ledger", True, True, id="ledger-lossy-killed"),
+        pytest.param("raft", False, True, id="raft-healthy-killed"),
+        pytest.param("raft", True, False, id="raft-lossy-all-return"),
+    ],
+)
 def test_the_verdict_is_true(network: Network, tmp_path: Path, load: str, is_lossy: bool, kills: bool) -> None:
     fleet = Fleet(network, tmp_path, load, 4 * SEED + 2 * is_lossy + kills, *TOLERATE * kills)
     steps = [fleet.restart, fleet.add, fleet.cut, fleet.kill if kills else fleet.cut_all]

@@ -23,6 +23,18 @@ AT_OTHER_PACES = [
     Case(Shape.SEQUENCE, Pace.RELAXED, Trouble.KILLED, is_planned=True),
     Case(Shape.WEIGHTS, Pace.FLAT_OUT, Trouble.PAUSED, is_planned=False),
 ]
+#: The shape, the pace, whether the trouble is planned, and the client. test_simulated.py has the whole cross.
+BY_TROUBLE = {
+    Trouble.HEALTHY: (Shape.LENIENT, Pace.RELAXED, True, "Fast"),
+    Trouble.KILLED: (Shape.SEQUENCE, Pace.BUSY, False, "Ours"),
+    Trouble.PAUSED: (Shape.LENIENT, Pace.VERY_SPARSE, True, "Ours"),
+    Trouble.HALF_FAIL: (Shape.SEQUENCE, Pace.SPARSE, False, "Requests"),
+    Trouble.REPLICA_HANGS: (Shape.RARE_TASKS, Pace.FLAT_OUT, False, "Fast"),
+    Trouble.STAYS_DEAD: (Shape.LOGIN, Pace.BUSY, True, "Requests"),
+    Trouble.ENDPOINT_STAYS_BROKEN: (Shape.RARE_TASKS, Pace.RELAXED, False, "Ours"),
+    Trouble.HALF_FAIL_FOR_GOOD: (Shape.SEQUENCE, Pace.RELAXED, False, "Ours"),
+    Trouble.REPLICA_HANGS_FOR_GOOD: (Shape.LENIENT, Pace.FLAT_OUT, True, "Ours"),
+}
 
 
 def compare(cases: list[Case], folder: Path, first_client: int) -> None:
@@ -48,11 +60,6 @@ def test_slower_and_faster_users_agree_with_the_servers_log(tmp_path: Path) -> N
 
 @pytest.mark.extended
 @pytest.mark.parametrize("trouble", Trouble)
-def test_every_shape_and_pace_agrees_with_the_servers_log(tmp_path: Path, trouble: Trouble) -> None:
-    """Each trouble gets every second shape. The paces, clients and faults move on by one shape with each trouble."""
-    turn, paces = list(Trouble).index(trouble), list(Pace)
-    cases = [
-        Case(shape, paces[number % len(paces)], trouble, is_planned=number % 2 == 0)
-        for number, shape in enumerate(list(Shape)[turn % 2 :: 2], turn)
-    ]
-    compare(cases, tmp_path, turn)
+def test_every_trouble_agrees_with_the_servers_log(tmp_path: Path, trouble: Trouble) -> None:
+    shape, pace, is_planned, client = BY_TROUBLE[trouble]
+    compare([Case(shape, pace, trouble, is_planned)], tmp_path, CLIENTS.index(client))
