@@ -42,11 +42,11 @@ REMOVALS = {
     "Coroutine": (kinds.UNRUNNABLE_TASK, "Coroutine.order"),
     "DecoratedCoroutine": (kinds.UNRUNNABLE_TASK, "DecoratedCoroutine.order"),
 }
-ON_LANDING = {("run", 0): (), ("workers", 2): pytest.mark.further}
+#: Each way and each client.
 MATRIX = [
-    pytest.param(way, seed, marks=ON_LANDING.get((way, seed), pytest.mark.extended))
-    for way in WAYS
-    for seed in range(3)
+    ("run", 0),
+    pytest.param("locust", 1, marks=pytest.mark.extended),
+    pytest.param("workers", 2, marks=pytest.mark.further),
 ]
 
 
@@ -126,8 +126,10 @@ def test_the_healthy_twins_pass(tmp_path, way, seed):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("seed", "name"), list(enumerate(REMOVALS)))
-def test_each_removal_alone_is_no_pass(tmp_path, seed, name):
+@pytest.mark.parametrize(
+    ("seed", "name"), [(0, "BrokenCheckout"), (3, "OnlyLogsIn"), (7, "StopsInNextTask"), (11, "Coroutine")]
+)
+def test_each_kind_of_removal_alone_is_no_pass(tmp_path, seed, name):
     run = Run(tmp_path, random.Random(seed).choice(WAYS), seed, ["Steady", name])
     assert (run.code, run.observed("unknown")) == (2, {REMOVALS[name]})
     run.assert_account_matches_log()

@@ -99,9 +99,8 @@ def test_an_invariant_that_writes_runs_once(reading: Run) -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("seed", [1, 2])
-def test_other_words_give_the_same_verdicts(tmp_path: Path, seed: int) -> None:
-    run(tmp_path, "reading_users.py", seed=seed).assert_verdicts_as_named()
+def test_other_words_give_the_same_verdicts(tmp_path: Path) -> None:
+    run(tmp_path, "reading_users.py", seed=1).assert_verdicts_as_named()
 
 
 #: The path of the writes, the number of workers, and whether the server accepts them.

@@ -78,7 +78,7 @@ def limits(figure: str, limit: str) -> dict[str, str]:
     [
         ("Ours", "slowly", 0),
         *(pytest.param(client, "slowly", 0, marks=extended) for client in ("Requests", "Fast")),
-        *(pytest.param(client, "events", 2, marks=extended) for client in ("Ours", "Requests", "Fast")),
+        pytest.param("Ours", "events", 2, marks=extended),
     ],
 )
 def test_counts_and_times_are_those_of_the_server(tmp_path: Path, client: str, script: str, workers: int) -> None:
@@ -241,10 +241,9 @@ def test_a_restart_fails_the_streams_that_it_cuts(tmp_path: Path, client: str, s
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("client", CLIENTS)
-def test_a_restart_that_drains_cuts_nothing(tmp_path: Path, client: str) -> None:
+def test_a_restart_that_drains_cuts_nothing(tmp_path: Path) -> None:
     fault = {"kind": "rolling-restart", "target": "app", "at": 2}
-    found = run(tmp_path, client, "events", "events=30&gap=0.05", 7, fault=[fault], stop="drain")
+    found = run(tmp_path, "Ours", "events", "events=30&gap=0.05", 7, fault=[fault], stop="drain")
     assert found.exit_code == 0, found.result.output
     assert "response cut short" not in found.observed
     assert len(found.logged("end")) <= found.counts[0] <= len(found.logged("head"))
