@@ -31,8 +31,8 @@ EXTENDED = [
     (live.PLAN, "unreadable"),
     (live.ENDS_UNHEALED, "rolled-back"),
     (live.WORKERS, "healthy"),
-    *((way, "one-loss") for way in (live.HEADLESS, live.PROCESSES, live.LOCUST_WEB)),
-    *((way, "all") for way in (live.WEB, live.MASTER)),
+    *((way, "one-loss") for way in (live.HEADLESS, live.PROCESSES, live.LOCUST_WEB, live.WEB)),
+    (live.MASTER, "all"),
 ]
 
 

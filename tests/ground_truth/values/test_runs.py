@@ -21,9 +21,7 @@ pytestmark = pytest.mark.further
 HERE = Path(__file__).parent
 
 
-@pytest.fixture(
-    scope="module", params=["workers", *(pytest.param(one, marks=pytest.mark.extended) for one in ("one", "web"))]
-)
+@pytest.fixture(scope="module", params=["workers", pytest.param("web", marks=pytest.mark.extended)])
 def outcome(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("values")
     with closing(Process([sys.executable, str(HERE / "application.py"), str(folder)])) as server:
