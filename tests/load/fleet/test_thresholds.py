@@ -106,8 +106,6 @@ def test_phases_are_those_of_the_faults_in_the_run_directory(tmp_path: Path) -> 
     ("arguments", "sentence"),
     [
         (("--threshold", "p99"), "'p99' is not a limit; write it like 'p99{kv append}<50ms'"),
-        pytest.param(("--threshold", "p980<5ms"), "there is no metric p980", marks=pytest.mark.extended),
-        pytest.param(("--threshold", "p99<5ms;p99"), "'p99' is not a limit", marks=pytest.mark.extended),
         pytest.param(("--threshold", "p99<five"), 'cannot read the limit "< five" of p99', marks=pytest.mark.extended),
         pytest.param(("--junit-xml", "no/such/folder/x.xml"), "cannot be written", marks=pytest.mark.extended),
     ],

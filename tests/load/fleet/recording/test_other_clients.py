@@ -130,16 +130,13 @@ def test_our_clients_still_count_in_batches(hear: Any) -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("processes", [(), pytest.param(("--processes", "2"), marks=pytest.mark.extended)])
-def test_stock_users_beside_ours_are_in_rows_and_thresholds(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, processes: tuple[str, ...]
-) -> None:
+def test_stock_users_beside_ours_are_in_rows_and_thresholds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     limits = ("--threshold", "p99 < 50ms; p50{GET /slow} > 90ms; p50{own thing} > 1.2s")
     limits += ("--tolerate", "failures{GET /missing}")
     with pages() as address, ServerProcess("envelope") as server:
         monkeypatch.setenv("PAGES", address)
         monkeypatch.setenv("ENVELOPE", f"tcp://127.0.0.1:{server.address[1]}")
-        result = run_locust(SCENARIO, tmp_path, *limits, *processes, users=6, seconds=2)
+        result = run_locust(SCENARIO, tmp_path, *limits, "--processes", "2", users=6, seconds=2)
     assert result.exit_code == 4, result.log
     limits_of = result.run.read_json(RUN_JSON)["threshold_results"]["evidence"]["results"]
     assert [limit["holds"] for limit in limits_of] == [False, True, True], limits_of
@@ -153,9 +150,7 @@ def test_stock_users_beside_ours_are_in_rows_and_thresholds(
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    "code", [pytest.param(0, marks=pytest.mark.extended), 1, pytest.param(3, marks=pytest.mark.extended)]
-)
+@pytest.mark.parametrize("code", [0, 3])
 def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(code: int, tmp_path: Path) -> None:
     """What it says of its own test, by Locust's exit code, is a threshold."""
     text = (

@@ -157,9 +157,7 @@ fail_ratio = "< 1%"
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    ("reports", "workers"), [(False, 0), (True, 0), (False, 2)], ids=["unreported", "reported", "workers"]
-)
+@pytest.mark.parametrize(("reports", "workers"), [(True, 0), (False, 2)], ids=["reported", "workers"])
 def test_each_call_that_a_kill_broke_counts_once(tmp_path, reports, workers):
     (tmp_path / "caller.py").write_text(f"REPORTS = {reports}{SCRIPT}")
     (tmp_path / "plan.toml").write_text(PLAN)

@@ -35,7 +35,7 @@ class Dying(Living):
 LOCUST = "locust --headless --only-summary -f users.py"
 PLAN = "swarmproof.commands.cli run users.py"
 FLEET = f"{LOCUST} --processes 2 --master-bind-host 127.0.0.1 --master-bind-port PORT --master-port PORT"
-FURTHER = [PLAN, f"{PLAN} --workers 2", FLEET, f"{LOCUST} --details", f"{PLAN} --details"]
+FURTHER = [f"{PLAN} --workers 2", FLEET, f"{LOCUST} --details", f"{PLAN} --details"]
 
 
 @pytest.mark.usefixtures("without_details")

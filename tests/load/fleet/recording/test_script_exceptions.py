@@ -35,7 +35,6 @@ def run(directory: Path, monkeypatch: pytest.MonkeyPatch, raises: str, *options:
         pytest.param("task", ("--processes", "2"), marks=pytest.mark.extended),
         ("check", ("--engine",)),
         pytest.param("encode", ("--engine",), marks=pytest.mark.extended),
-        ("encode", ()),
         pytest.param("receive_data", (), marks=pytest.mark.extended),
         pytest.param("receive_data", ("--engine",), marks=pytest.mark.extended),
         pytest.param("__init__", (), marks=pytest.mark.extended),

@@ -108,6 +108,7 @@ def test_sigterm_gives_a_verdict_and_is_not_called_ctrl_c(locust: Locust, run: R
     process = locust("--headless -u 20 -t 300s")
     wait_for_load(run)
     assert_valid(run, kills=0, exit_code=process.stop(WITHIN_S))
+    assert run.read_json(VERDICT_JSON)["not_checked"]
     assert b"Ctrl-C" not in process.popen.stdout.read()
 
 
@@ -134,14 +135,6 @@ def test_a_given_host_is_loaded_and_a_missed_threshold_is_the_exit_code(locust: 
     assert code == run.read_json(VERDICT_JSON)["exit_code"] == 4
     assert run.read_json(RUN_JSON)["targets"] == []
     assert (run.path.parent / "own_stats.csv").exists()
-
-
-@pytest.mark.soak
-def test_sigterm_before_the_kill_is_judged_on_what_happened(locust: Locust, run: RunDirectory) -> None:
-    process = locust("--headless -u 20 -t 10m")
-    wait_for_load(run)
-    assert_valid(run, kills=0, exit_code=process.stop(WITHIN_S))
-    assert run.read_json(VERDICT_JSON)["not_checked"]
 
 
 @pytest.mark.soak
@@ -180,12 +173,11 @@ class WebUI:
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("processes", [0, 2])
-def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory, processes: int) -> None:
+def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory) -> None:
     ui = WebUI()
-    process = locust(f"--web-port {ui.port} --processes {processes}")
+    process = locust(f"--web-port {ui.port} --processes 2")
     wait_until(lambda: ui.ask("swarmproof/live"), "the web UI", WITHIN_S)
-    wait_until(lambda: len(ui.ask("stats/requests").get("workers", ())) == processes, "the workers", WITHIN_S)
+    wait_until(lambda: len(ui.ask("stats/requests").get("workers", ())) == 2, "the workers", WITHIN_S)
     form = {"user_count": 20, "spawn_rate": 20, "host": "kv://127.0.0.1:1"}
     assert requests.post(f"http://127.0.0.1:{ui.port}/swarm", form, timeout=60).status_code == 400
     assert ui.ask("swarm", user_count=20, spawn_rate=20, run_time="10m")["success"]

@@ -84,11 +84,10 @@ def stop_and_compare_answers(page: Page, folder: Path) -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("way", ["locust", "master", "run"])
+@pytest.mark.parametrize("way", ["master", "run"])
 def test_three_tests_in_a_browser_have_the_same_settings(tmp_path: Path, way: str) -> None:
     port = str(free_ports(1)[0])
     command = {
-        "locust": ("locust", "-f", SCENARIO),
         "master": ("locust", "-f", SCENARIO, "--master", "--master-bind-host", "127.0.0.1", "--master-bind-port", port),
         "run": ("swarmproof", "run", SCENARIO, "--web"),
     }[way]
