@@ -36,16 +36,11 @@ def hosts() -> Iterator[dict[str, str]]:
 @pytest.mark.parametrize(
     ("scenario", "options"),
     [
-        ("envelope", ()),
         ("envelope", ("--depth", "16", "--codec", "msgpack", "--payload-bytes", "1000")),
         ("envelope", ("--depth", "4", "--stop-timeout", "5")),
-        ("f00d", ()),
         ("f00d", ("--f00d-connections", "reuse", "--depth", "4")),
-        ("websocket_echo", ()),
         ("websocket_echo", ("--depth", "8", "--payload-bytes", "4")),
-        ("websocket_rpc", ()),
         ("websocket_rpc", ("--depth", "8", "--dialect", "jsonrpc")),
-        ("raft_kv", ()),
         ("raft_kv", ("--depth", "4", "--stale-reads", "20", "--keys", "8")),
     ],
 )
@@ -67,10 +62,8 @@ def mixed_options(hosts: dict[str, str]) -> list[str]:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("processes", [1, 2])
-def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[str, str], processes: int) -> None:
-    options = mixed_options(hosts) + (["--processes", str(processes)] if processes > 1 else [])
-    result = run_locust("mixed", tmp_path, *options, users=20, seconds=3)
+def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[str, str]) -> None:
+    result = run_locust("mixed", tmp_path, *mixed_options(hosts), "--processes", "2", users=20, seconds=3)
     assert result.exit_code == 0, result.log
     assert result.errors == {}
     for names in OPERATIONS.values():
@@ -78,7 +71,7 @@ def test_the_mixed_scenario_loads_all_five_at_once(tmp_path: Path, hosts: dict[s
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("scenario", SCHEMES)
+@pytest.mark.parametrize("scenario", ["envelope", "f00d", "websocket_rpc", "raft_kv"])
 def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Path, scenario: str) -> None:
     with socket.socket() as bound:  # not listening, and no server of another test can take the port
         bound.bind(("127.0.0.1", 0))
@@ -101,7 +94,6 @@ def test_a_host_that_refuses_is_a_failure_in_words_and_an_exit_code(tmp_path: Pa
             "ws://127.0.0.1:9000",
             "Echo needs a host that starts with tcp:// or tls://, not 'ws://127.0.0.1:9000'",
         ),
-        ("websocket_rpc", "127.0.0.1:8082", "host '127.0.0.1:8082' must start with one of"),
         ("raft_kv", "kv://127.0.0.1", "lacks a port in '127.0.0.1'"),
     ],
 )

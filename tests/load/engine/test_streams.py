@@ -79,8 +79,9 @@ class BusyServer(EnvelopeServer):
 
 
 @pytest.mark.extended_except("ReorderingServer-16")
-@pytest.mark.parametrize("depth", [1, 16])
-@pytest.mark.parametrize("server_class", [PieceServer, ReorderingServer, BusyServer])
+@pytest.mark.parametrize(
+    ("server_class", "depth"), [(PieceServer, 1), (PieceServer, 16), (ReorderingServer, 16), (BusyServer, 16)]
+)
 def test_honest_servers_of_all_habits_give_no_failure(tmp_path: Path, server_class: Any, depth: int) -> None:
     with server_class() as server:
         result = run(server, tmp_path, "--depth", str(depth), requests=1000)

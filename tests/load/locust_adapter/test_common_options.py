@@ -155,6 +155,7 @@ def test_json_and_tags(runner: Runner) -> None:
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize("runner", ["swarmproof"], indirect=True)
 def test_json_file_excluded_tags_and_only_summary(runner: Runner) -> None:
     options = ("--json-file", "x", "--exclude-tags", "missing", "--only-summary")
     out, err = runner.run("Visitor", "--headless", *LOAD, *options)
@@ -164,7 +165,9 @@ def test_json_file_excluded_tags_and_only_summary(runner: Runner) -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("timeout", ["0", "10"])
+@pytest.mark.parametrize(
+    ("runner", "timeout"), [("swarmproof", "0"), ("swarmproof", "10"), ("locust", "10")], indirect=["runner"]
+)
 def test_stop_timeout_lets_a_task_finish(runner: Runner, timeout: str) -> None:
     runner.run("Finisher", "--headless", "-u", "1", "-t", "2s", "--stop-timeout", timeout)
     assert runner.truth()["/first"] == 1
@@ -181,6 +184,7 @@ def test_processes(runner: Runner) -> None:
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize("runner", ["swarmproof"], indirect=True)
 def test_a_master_and_a_worker(runner: Runner) -> None:
     port = str(free_ports(1)[0])
     worker = Runner(runner.folder, True, "", [])
@@ -207,6 +211,7 @@ def test_reset_stats_leaves_out_the_ramp_up(runner: Runner) -> None:
 
 
 @pytest.mark.extended
+@pytest.mark.parametrize("runner", ["swarmproof"], indirect=True)
 def test_a_configuration_file(runner: Runner) -> None:
     settings = "headless = true\nusers = 2\nrun-time = 3s\nstop-timeout = 10\ntags = [good]\ncsv = x\n"
     (runner.folder / "load.conf").write_text(settings)

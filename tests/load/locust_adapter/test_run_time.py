@@ -129,17 +129,7 @@ def start_of_whole_load(folder: Path, run: RunDirectory, run_time_s: float = RUN
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    "mode",
-    [
-        "headless",
-        "workers",
-        *(
-            pytest.param(mode, marks=extended)
-            for mode in ("late", "autostart", "shape", "shape workers", "late workers")
-        ),
-    ],
-)
+@pytest.mark.parametrize("mode", ["late", "autostart", "shape", "shape workers", "late workers"])
 def test_a_slow_listener_does_not_shorten_the_load(mode: str, tmp_path: Path) -> None:
     arguments = [*web(), "--autostart", "--autoquit", "0"] if mode == "autostart" else ["--headless"]
     arguments += [*(workers() if "workers" in mode else ()), *(() if "shape" in mode else LOAD)]

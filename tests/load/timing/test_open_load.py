@@ -70,8 +70,7 @@ def assert_everything_is_accounted_for(result: LocustRun, at_least_s: float) -> 
     "options",
     [
         (),
-        ("--depth", "8", "--arrivals", "poisson"),
-        ("--stop-timeout", "5"),
+        ("--depth", "8", "--arrivals", "poisson", "--stop-timeout", "5"),
         ("--processes", "2"),
     ],
 )

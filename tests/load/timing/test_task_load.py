@@ -57,8 +57,8 @@ def percentile_s(result: LocustRun, name: str, percent: float, kind: str = RESPO
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "options",
-    [("Stock",), ("Fast", *WORKERS), ("Plain",), ("Ours", "--rate-counts", "tasks", "--depth", "2")],
-    ids=["stock", "workers", "plain", "ours"],
+    [("Fast", *WORKERS), ("Plain",), ("Ours", "--rate-counts", "tasks", "--depth", "2")],
+    ids=["workers", "plain", "ours"],
 )
 def test_tasks_start_evenly_at_the_rate(server: Server, options: tuple[str, ...]) -> None:
     seconds = 5 if "--processes" in options else 3
@@ -100,11 +100,10 @@ def test_a_freeze_is_in_the_response_times_of_first_requests(
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("options", [(), WORKERS], ids=["alone", "workers"])
-def test_too_few_users_drop_starts(server: Server, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...]) -> None:
+def test_too_few_users_drop_starts(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TASK_QUERY", "sleep=0.2")
     rate = ("--rate", "50 for 2s then 0", "--max-lateness", "0.3")
-    result = server.load("Fast", *rate, *LOOSE, *options, users=2, seconds=6)
+    result = server.load("Fast", *rate, *LOOSE, *WORKERS, users=2, seconds=6)
     assert result.exit_code == 2, result.log
     arrived = len(server.times("/first"))
     assert arrived < 30

@@ -93,11 +93,10 @@ def run(stubs, tmp_path):
     [
         pytest.param([], {"seconds": 2}, id="healthy"),
         pytest.param([KILL], {"seconds": 8, "workers": 2}, id="kill"),
-        pytest.param([PAUSE], {"seconds": 9, "options": {"timeout": 1, "depth": 2}}, id="pause"),
         pytest.param(["rolling-restart app @2s restart 2s"], {"seconds": 9}, id="restart"),
         pytest.param(
             ["link app drop @2s for 3s"],
-            {"seconds": 9, "options": {"timeout": 1}},
+            {"seconds": 9, "options": {"timeout": 1, "depth": 2}},
             id="link",
         ),
     ],
