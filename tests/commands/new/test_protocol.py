@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.commands.new.protocol import CONTENTS, check_name
+from swarmproof.commands.new.protocol import CONTENTS, NewFilesError, check_name
 from tests.commands.new.elsewhere import run, write_new
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, Process
@@ -41,21 +41,27 @@ def test_its_scenario_runs_under_plain_locust_in_engine_mode(written: Path) -> N
         server.close()
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [
         ("Lines", "cannot be the name of a protocol"),
-        pytest.param("7up", "cannot be the name of a protocol", marks=pytest.mark.extended),
-        pytest.param("a-b", "cannot be the name of a protocol", marks=pytest.mark.extended),
-        pytest.param("../up", "cannot be the name of a protocol", marks=pytest.mark.extended),
-        pytest.param("", "cannot be the name of a protocol", marks=pytest.mark.extended),
-        pytest.param("x" * 41, "at most 40 characters", marks=pytest.mark.extended),
-        pytest.param("class", "is taken", marks=pytest.mark.extended),
-        pytest.param("socket", "is taken", marks=pytest.mark.extended),
-        pytest.param("users", "is taken", marks=pytest.mark.extended),
+        ("7up", "cannot be the name of a protocol"),
+        ("a-b", "cannot be the name of a protocol"),
+        ("../up", "cannot be the name of a protocol"),
+        ("", "cannot be the name of a protocol"),
+        ("x" * 41, "at most 40 characters"),
+        ("class", "is taken"),
+        ("socket", "is taken"),
+        ("users", "is taken"),
     ],
 )
+def test_a_bad_name_is_refused(name: str, sentence: str) -> None:
+    with pytest.raises(NewFilesError, match=sentence):
+        check_name(name)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("name", "sentence"), [("../up", "cannot be the name of a protocol"), ("socket", "is taken")])
 def test_a_bad_name_is_one_sentence(name: str, sentence: str, tmp_path: Path) -> None:
     done = swarmproof("new", "protocol", "--", name, directory=tmp_path)
     assert done.returncode == 3

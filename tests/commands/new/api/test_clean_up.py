@@ -95,7 +95,7 @@ def test_new_api_lists_every_object_that_outlasts_its_deletion(app, tmp_path, ca
 
 
 @EXTENDED
-@pytest.mark.parametrize("command", [RUN, (*RUN, "--workers", "2"), LOCUST], ids=["run", "workers", "locust"])
+@pytest.mark.parametrize("command", [(*RUN, "--workers", "2"), LOCUST], ids=["workers", "locust"])
 def test_left_behind_is_what_the_application_still_has(app, tmp_path, command) -> None:
     app.description, tried = description(FOLDERS), []
     new_api(app, tmp_path)

@@ -61,7 +61,7 @@ def test_a_correct_application_is_valid_with_its_edits_checked(tmp_path, styles)
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("styles", ["sparse", "wrapped", "read-by-label renamed"])
+@pytest.mark.parametrize("styles", ["sparse wrapped", "read-by-label renamed"])
 def test_an_application_that_drops_the_edits_of_a_field_is_no_pass(tmp_path, styles) -> None:
     with serving(Library("loses-notes", *styles.split())) as app:
         new_api(app, tmp_path)

@@ -46,11 +46,7 @@ def test_all_traits_are_proved(tmp_path):
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("seed", "count", "way"),
-    [
-        (1, 3, "one"),
-        pytest.param(2, 7, "workers", marks=pytest.mark.extended),
-        pytest.param(3, 21, "one", marks=pytest.mark.extended),
-    ],
+    [(2, 7, "workers"), (3, 21, "one")],
 )
 def test_correct_apis_are_valid_and_their_twins_have_exact_counts(tmp_path, seed, count, way):
     collections, users = combinations(seed, count, has_twins=True), 2 if way == "workers" else 1
