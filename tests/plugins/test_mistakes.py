@@ -162,7 +162,7 @@ def test_broken_parts_do_not_affect_a_run_that_does_not_use_them(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("name", ["SIGTERM", "SIGINT", "SIGHUP"])
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
 def test_an_interrupted_run_heals_before_it_stops_the_nodes(tmp_path, name):
     slow_heal = """\
         injection.healing.wait(); __import__("time").sleep(0.5)

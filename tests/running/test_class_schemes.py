@@ -143,7 +143,7 @@ LINK = '[[fault]]\nkind = "link"\ntarget = "app"\ntoxics = ["latency=5ms"]\nat =
         ("server.py ws", "", GUEST + PAGE, f"workers = 2\n{LINK}"),
         ("server.py ws", "instances = 1", GUEST + PAGE, 'workers = 1\nhost = "{app1.url}"'),
         ("server.py tcp", 'host = "tcp://127.0.0.1:{port}"', GUEST, ""),
-        ("-m swarmproof.servers.websocket_rpc --port", "", None, ""),
+        ("-m swarmproof.servers.websocket_rpc --port", "", None, "rate = 100"),
     ],
     ids=["workers and a link", "reference", "stated tcp", "built-in"],
 )

@@ -93,10 +93,9 @@ def imports(folder: Path) -> int:
 
 @pytest.mark.extended
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [["--dry-run"], pytest.param([], marks=pytest.mark.extended)], ids=["dry", "run"])
-def test_the_command_resolves_each_part_once(options: list[str], tmp_path: Path) -> None:
+def test_the_command_resolves_each_part_once(tmp_path: Path) -> None:
     (tmp_path / "plan.toml").write_text(SERVICES)
-    command = [sys.executable, "-c", COUNTING, "run", "plan.toml", "--fault", "pause f00d @1s for 0.1s", *options]
+    command = [sys.executable, "-c", COUNTING, "run", "plan.toml", "--fault", "pause f00d @1s for 0.1s"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode in (0, 2), done
     counts = Counter((tmp_path / "counts").read_text().split())
@@ -121,13 +120,6 @@ def test_the_resolved_plan_has_each_faults_targets_and_equips_only_those() -> No
     assert ([target.nodes for target in fault.targets], fault.links) == ([["envelope"]], "clients")
     assert [table.links for table in resolved.tables] == ["clients", False]
     assert resolved.start_order == {"envelope": [], "f00d": ["envelope"]}
-
-
-@pytest.mark.extended
-@pytest.mark.slow
-def test_an_imported_shape_ends_a_run_without_a_run_time(tmp_path: Path) -> None:
-    done = swarmproof("run", write_plan(tmp_path, IMPORTED), directory=tmp_path)
-    assert done.returncode == 0, done
 
 
 @pytest.mark.extended

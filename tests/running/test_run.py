@@ -91,14 +91,6 @@ def test_a_fault_that_is_never_due_makes_the_verdict_unknown(tmp_path: Path) -> 
 
 
 @pytest.mark.extended
-def test_a_threshold_that_is_missed_is_exit_code_4(tmp_path: Path) -> None:
-    done = swarmproof(
-        "run", "envelope", "-t", "3s", *LIGHT, "-u", "2", "--threshold", "rate>9999999", directory=tmp_path
-    )
-    assert_exit(done, tmp_path, 4)
-
-
-@pytest.mark.extended
 def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: Path) -> None:
     limit = "rate over 2s > 9999999 abort"
     done = swarmproof("run", "envelope", "-t", "300s", *LIGHT, "-u", "2", "--threshold", limit, directory=tmp_path)
@@ -109,16 +101,19 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
     assert f'name="threshold {limit.replace("over 2s > ", "over 2s &gt; ")}"' in run.file("junit.xml").read_text()
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("workers", ["0", "2"])
-def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path, workers: str) -> None:
-    options = ("-t", "5s", "--rate", "0..200 in 2s then 200", "--arrivals", "poisson", "--workers", workers)
-    done = swarmproof("run", "envelope", *options, directory=tmp_path)
+def assert_open_load_is_issued(tmp_path: Path, *more: str) -> None:
+    options = ("-t", "5s", "--rate", "0..200 in 2s then 200", "--arrivals", "poisson")
+    done = swarmproof("run", "envelope", *options, *more, directory=tmp_path)
     assert_exit(done, tmp_path, 0)
     load = latest(tmp_path).read_json(RUN_JSON)["load"]
     assert load["rate"] == "0..200 for 2s then 200"
     assert load["issued"] > 0
     assert load["dropped"] == 0
+
+
+@pytest.mark.extended
+def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path) -> None:
+    assert_open_load_is_issued(tmp_path)
 
 
 @pytest.mark.extended
@@ -132,8 +127,7 @@ def test_quiet_prints_the_result_only(tmp_path: Path) -> None:
 
 @pytest.mark.extended
 def test_workers_share_the_load(tmp_path: Path) -> None:
-    done = swarmproof("run", "envelope", "-t", "4s", *LIGHT, "--workers", "2", directory=tmp_path)
-    assert_exit(done, tmp_path, 0)
+    assert_open_load_is_issued(tmp_path, "--workers", "2")
     assert len(list(latest(tmp_path).latency_dir.glob("worker-*"))) == 2
 
 

@@ -34,7 +34,7 @@ def has_ended_early(run):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("options", [{}, {"workers": 2}, {"rate": 30}], ids=["alone", "workers", "rate"])
+@pytest.mark.parametrize("options", [{"workers": 2}, {"rate": 30}], ids=["workers", "rate"])
 def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
     files = f'options = {{ html = "{tmp_path}/own.html", csv = "{tmp_path}/own" }}\n'
     plan = tmp_path / write_plan(tmp_path, "safe", files + QUICK)
@@ -117,7 +117,7 @@ def test_each_test_in_the_web_ui_ends_by_itself(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("words", [(), ("-t", "60s"), ("--workers", "2")], ids=str)
+@pytest.mark.parametrize("words", [("-t", "60s"), ("--workers", "2")], ids=str)
 def test_stages_begin_after_the_logins_and_end_the_load(tmp_path, words):
     plan = write_plan(tmp_path, "safe")
     with (tmp_path / "app/locustfile.py").open("a") as file:

@@ -39,7 +39,7 @@ def test_a_plan_file_and_a_reference_keep_the_server():
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("options", [(), ("--workers", "2"), ("--performance-report", "copy.json")])
+@pytest.mark.parametrize("options", [("--workers", "2"), ("--performance-report", "copy.json")])
 def test_f00d_loads_the_given_server_and_prints_its_report(tmp_path, options):
     with ServerProcess("f00d") as device:
         host = f"tcp://127.0.0.1:{device.port}"

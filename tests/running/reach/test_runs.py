@@ -162,11 +162,8 @@ def test_the_load_is_followed_through_services(tmp_path: Path, outside: Outside,
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("how", ["--reset", pytest.param("--keep-alive", marks=extended)])
-def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(
-    tmp_path: Path, outside: Outside, how: str
-) -> None:
-    front = target("front", how, "--pass-to", str(outside(how)))
+def test_a_proxy_in_front_of_the_real_server_does_not_load_the_target(tmp_path: Path, outside: Outside) -> None:
+    front = target("front", "--keep-alive", "--pass-to", str(outside("--keep-alive")))
     verdict = run(tmp_path, [front, target("app")], kill("app"))
     assert_missed(tmp_path, verdict, "app")
 

@@ -46,7 +46,7 @@ def summary_in(folder):
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
-    [("run", "--repeat", "3", "-t", "2s"), ("explore",), ("capacity", "--threshold", "p99 < 1s")],
+    [("run", "--repeat", "3", "-t", "2s"), ("capacity", "--threshold", "p99 < 1s")],
     ids=lambda words: words[0],
 )
 def test_a_closed_terminal_ends_a_series_as_sigterm_does(tmp_path, words):

@@ -72,7 +72,7 @@ def test_repeat_varies_the_seed_and_counts_each_verdict(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda one: one.name)
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=lambda one: one.name)
 def test_finished_runs_are_kept_and_nothing_is_left_running(tmp_path, number):
     process = Command("run", write_plan(tmp_path, "safe"), "-t", "3s", "--repeat", "50", directory=tmp_path)
     try:

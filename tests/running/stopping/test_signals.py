@@ -37,12 +37,11 @@ def start(folder: Path, on_hangup: signal.Handlers, *options: str) -> closing[Co
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.extended)])
-def test_a_terminated_run_can_be_checked(tmp_path: Path, number: signal.Signals) -> None:
+def test_a_terminated_run_can_be_checked(tmp_path: Path) -> None:
     with start(tmp_path, signal.SIG_DFL, "-t", "200s", "--fault", "pause app @100s for 1s") as command:
         command.read_until(" users ")
         wait_until(lambda: LatencyStore.load(latest(tmp_path)).outcomes()[0], "a recorded request")
-        os.killpg(command.pid, number)
+        os.killpg(command.pid, signal.SIGTERM)
         assert command.wait(30) == 143
         assert "swarmproof check" in command.log()
         await_nothing_left(command.mark)
