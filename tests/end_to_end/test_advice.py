@@ -142,6 +142,15 @@ TRIALS: Mapping[tuple[str, str], Trial] = {
         rate="",  # as for Patroni: two nodes can take longer to restart than a request may wait
     ),
 }
+#: The store's own test in this folder, or test_power.py, follows this advice with a pair of built-in plans.
+IN_BUILT_IN_PLANS = {
+    ("postgres", LOST_WRITE),
+    ("redis", LOST_WRITE),
+    ("redis", NOT_SYNCED),
+    ("zookeeper", STALE_READ),
+    ("nats", STALE_READ),
+    ("galera", LOST_UPDATE),
+}
 REQUIRES: Mapping[str, Callable[[], object]] = {
     "postgres": components.require_postgres,
     "patroni": lambda: components.require("patroni"),
@@ -208,7 +217,11 @@ def test_advice_that_is_half_followed_is_repeated(kind: str, finding: str, half:
 
 @pytest.mark.soak
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(("kind", "finding"), TRIALS, ids=lambda name: name.replace(" ", "_"))
+@pytest.mark.parametrize(
+    ("kind", "finding"),
+    [one for one in TRIALS if one not in IN_BUILT_IN_PLANS],
+    ids=lambda name: name.replace(" ", "_"),
+)
 def test_following_the_advice_removes_the_finding(kind: str, finding: str, tmp_path: Path) -> None:
     trial = TRIALS[kind, finding]
     REQUIRES[kind]()

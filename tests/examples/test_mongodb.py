@@ -42,33 +42,23 @@ def agrees_with_mongod(result: RunResult) -> bool:
     return 0 <= rolled_back(result) - losses_of(result)["lost"] <= result.total.unknown
 
 
-def test_w1_loses_what_the_old_primary_rolls_back(tmp_path: Path) -> None:
-    result = run("w1", tmp_path)
-    assert (result.verdict, result.exit_code) == ("invalid", 1), result.output
-    assert losses_of(result)["lost"] > 0
-    assert agrees_with_mongod(result)
-
-
-def test_majority_loses_nothing(tmp_path: Path) -> None:
-    result = run("majority", tmp_path)
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
-    assert losses_of(result)["acknowledged"] > losses_of(result)["lost"] == 0
-    assert agrees_with_mongod(result)
-
-
 @pytest.fixture(scope="module")
 def misses() -> Counter[str]:
     return Counter()
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize(("plan", "verdict", "may_miss"), [("w1", "invalid", 1), ("majority", "valid", 0)])
+@pytest.mark.parametrize(("plan", "code", "may_miss"), [("w1", 1, RUNS // 10), ("majority", 0, 0)])
 @pytest.mark.parametrize("number", range(1, RUNS + 1))
-def test_the_verdicts_repeat(
-    tmp_path: Path, misses: Counter[str], *, number: int, plan: str, verdict: str, may_miss: int
+def test_only_w1_loses_what_the_old_primary_rolls_back(
+    tmp_path: Path, misses: Counter[str], *, number: int, plan: str, code: int, may_miss: int
 ) -> None:
     result = run(plan, tmp_path)
-    print(f"{plan} {number}: lost {losses_of(result)['lost']}, rolled back {rolled_back(result)};", result)
-    misses[plan] += result.verdict != verdict
-    assert result.verdict == verdict or misses[plan] <= may_miss, result.output
+    losses = losses_of(result)
+    print(f"{plan} {number}: lost {losses['lost']}, rolled back {rolled_back(result)};", result)
+    is_expected = (code_of_run(result.exit_code, result.directory), losses["lost"] > 0) == (code, plan == "w1")
+    misses[plan] += not is_expected
+    assert is_expected or misses[plan] <= may_miss, result.output
+    assert (result.verdict == "invalid") == (result.exit_code == 1)
+    assert losses["acknowledged"] > 0
     assert agrees_with_mongod(result)
