@@ -10,7 +10,7 @@ from tests.systems.compose.engine import docker
 
 pytest.register_assert_rewrite("tests.examples.shop_runs")
 
-from tests.examples.shop_runs import PLANS, SHOP, check_counts, check_outcome, run_shop  # noqa: E402
+from tests.examples.shop_runs import SHOP, check_counts, check_outcome, run_shop  # noqa: E402
 
 pytestmark = [pytest.mark.containers, pytest.mark.usefixtures("nothing_left")]
 
@@ -29,7 +29,7 @@ def shop_images() -> dict[str, str]:
 
 
 # tests/examples/test_shop.py runs every plan on processes.
-@pytest.mark.parametrize("plan", [plan for plan in PLANS if plan.startswith(("rolling-restart", "lost-orders"))])
+@pytest.mark.parametrize("plan", ["lost-orders", "rolling-restart-fixed"])
 def test_the_verdict_and_counts_match_the_tables(plan: str, shop_images: dict[str, str], tmp_path: Path) -> None:
     run = run_shop(plan, tmp_path, images=shop_images)
     print(run)

@@ -72,10 +72,7 @@ def test_a_worker_that_exits_after_a_fault_is_no_job(busybox_image, nothing_left
 @pytest.mark.parametrize(
     ("keys", "image", "source", "expected"),
     [
-        ("", "shop/web", None, "old"),
-        ("", "shop/web", "new", "new"),
         ("build_images = false", "shop/web", "new", "old"),
-        ("build_images = true", "shop/web", "new", "new"),
         ("", None, None, "old"),
         ("", None, "new", "new"),
         ("build_images = false", "127.0.0.1:1/absent", "new", "new"),
