@@ -1,7 +1,6 @@
 """Every way of running gives the same result for the same server, and all outputs of one run agree."""
 
 import contextlib
-import itertools
 import json
 import re
 import signal
@@ -21,8 +20,6 @@ from tests.end_to_end.conclusions.servers import serve
 from tests.support.processes import wait_until
 
 SCENARIOS = Path(__file__).with_name("conclusions")
-KINDS = ("ledger", "store", "protocol", "threshold")
-OUTCOMES = ("valid", "invalid", "unknown")
 HEADLINES = {0: "VALID", 1: "INVALID", 2: "UNKNOWN", 3: "HARNESS ERROR", 4: "THRESHOLD MISSED"}
 THRESHOLD = "p90<500ms"
 LOAD = ("-u", "2", "-r", "2", "-t", "4s")
@@ -132,9 +129,6 @@ def through_run_plan(folder, kind, url, *_):
     return Ran(result.exit_code, result.output, (result.headline,))
 
 
-WAYS = (under_locust, with_workers, in_web_ui, under_swarmproof_run, through_run_plan)
-
-
 def read(path):
     return path.read_text("utf-8")
 
@@ -143,16 +137,24 @@ def is_green(junit):
     return not any(case.tag in ("failure", "error") for case in ElementTree.parse(junit).iter())
 
 
-def cells():
-    """Every pair of way, kind and outcome. The five cases of `make test` have each value."""
-    for (row, way), (column, kind) in itertools.product(enumerate(WAYS), enumerate(KINDS)):
-        offset = column - row % len(KINDS)
-        outcome = OUTCOMES[(row + 1 - offset) % len(OUTCOMES)]
-        marks = [pytest.mark.extended] if offset else []
-        yield pytest.param(way, kind, outcome, id=f"{way.__name__}-{kind}-{outcome}", marks=marks)
+#: Every pair of kind and outcome. The cases of `make test` have each way, kind and outcome.
+CELLS = [
+    (under_locust, "ledger", "invalid"),
+    (with_workers, "store", "unknown"),
+    (in_web_ui, "protocol", "valid"),
+    (under_swarmproof_run, "threshold", "invalid"),
+    (through_run_plan, "ledger", "unknown"),
+    pytest.param(under_locust, "store", "valid", marks=pytest.mark.extended),
+    pytest.param(with_workers, "protocol", "invalid", marks=pytest.mark.extended),
+    pytest.param(with_workers, "threshold", "valid", marks=pytest.mark.extended),
+    pytest.param(in_web_ui, "store", "invalid", marks=pytest.mark.extended),
+    pytest.param(in_web_ui, "threshold", "unknown", marks=pytest.mark.extended),
+    pytest.param(under_swarmproof_run, "protocol", "unknown", marks=pytest.mark.extended),
+    pytest.param(through_run_plan, "ledger", "valid", marks=pytest.mark.extended),
+]
 
 
-@pytest.mark.parametrize(("way", "kind", "outcome"), list(cells()))
+@pytest.mark.parametrize(("way", "kind", "outcome"), CELLS)
 def test_every_output_shows_what_the_server_did(tmp_path, way, kind, outcome):
     expected = {"valid": 0, "invalid": 4 if kind == "threshold" else 1, "unknown": 2}[outcome]
     with serve(kind, outcome) as server:

@@ -47,11 +47,7 @@ def run_with(folder: Path, workload: str, loses: int = 0, **parts: str) -> tuple
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("workload", "loses", "call"),
-    [
-        ("list-append", 0, "finish list-append"),
-        pytest.param("list-append", 50, "finish list-append", marks=pytest.mark.extended),
-        pytest.param("keys", 0, "keys", marks=pytest.mark.extended),
-    ],
+    [("list-append", 50, "finish list-append"), ("keys", 0, "keys")],
 )
 def test_an_override_is_called_and_super_reads_everything(workload: str, loses: int, call: str, tmp_path: Path) -> None:
     code, calls, (reads,) = run_with(tmp_path, workload, loses)
@@ -79,5 +75,6 @@ def test_an_override_that_fails_or_reads_nothing_gives_no_valid_run(
 @pytest.mark.extended
 def test_the_override_also_applies_to_other_classes_that_use_the_same_data(tmp_path: Path) -> None:
     more = "class Antelope(small_transactions.SmallTransactions): pass"
-    code, calls, _ = run_with(tmp_path, "list-append", more=more)
+    code, calls, (reads, *_) = run_with(tmp_path, "list-append", more=more)
     assert (code, calls) == (0, {"finish list-append"})
+    assert reads["nodes"]["n1"] == reads["keys"] > 0

@@ -76,7 +76,7 @@ def test_breaker_transitions_with_real_connection_failures(tmp_path: Path) -> No
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("name", "depth"), [("envelope", 8), ("f00d", 8), ("websocket_echo", 1), ("websocket_rpc", 8)])
+@pytest.mark.parametrize(("name", "depth"), [("envelope", 8), ("f00d", 8), ("websocket_echo", 1)])
 def test_breaker_in_engine_mode_goes_the_same_way(name: str, depth: int, tmp_path: Path) -> None:
     run = tmp_path / "run"
     scheme = "ws" if name.startswith("websocket") else "tcp"

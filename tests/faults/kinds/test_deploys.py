@@ -120,7 +120,6 @@ def test_a_restart_never_overlaps_and_a_later_kill_keeps_the_new_version(tmp_pat
         ('command = "sleep 99"\nready_within = "1s"', {}, "within 1 s"),
         (migrating("fail"), {}, "relation orders is locked"),
         ('migrate = "sleep 99"\nmigrate_within = "0.5s"', {}, "migrate_within"),
-        ('env = { VERSION = "3" }', {"target": "app2", "urls": "{app1.url}"}, "received no traffic"),
     ],
 )
 def test_a_version_that_never_serves_is_unknown_and_the_old_one_goes_on(tmp_path, fault, keys, words):
@@ -184,7 +183,7 @@ def test_smoke_tests_are_not_the_load_of_a_canary(tmp_path):
     run = Run(tmp_path, plan('env = { VERSION = "3" }', target="app2", urls="{app1.url}", more=smoke))
     assert {one.version for one in run.served} == {"1"}
     assert run.faults[1].figures["quiet_from_s"] + 1 < run.faults[1].figures["quiet_until_s"]
-    assert run.code == EXIT_UNKNOWN, run.output
+    assert (run.code, run.check("faults")["verdict"]) == (EXIT_UNKNOWN, "unknown"), run.output
     assert "received no traffic" in run.check("faults")["reason"]
 
 

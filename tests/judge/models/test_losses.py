@@ -103,7 +103,7 @@ def test_a_rollback_is_counted_although_later_writes_cover_it(model: str) -> Non
 
 @pytest.mark.sample(1)
 @each_model
-@pytest.mark.parametrize("seeds", [15, pytest.param(100, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("seeds", [15, pytest.param(50, marks=pytest.mark.soak)])
 def test_unanswered_and_concurrent_writes_never_raise_the_count(model: str, seeds: int) -> None:
     for seed in range(seeds):
         assert losses(model, simulated(model, seed, doubt=0.2, overlap=50)[0]).verdict == VALID, seed

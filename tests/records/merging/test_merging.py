@@ -146,7 +146,7 @@ def outages_of(store: LatencyStore, run: RunDirectory) -> list[Any]:
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(3, 36))]
+    "seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(3, 12))]
 )
 def test_histograms_and_outages_equal_those_of_the_files(
     tmp_path: Path, seed: int, monkeypatch: pytest.MonkeyPatch

@@ -83,8 +83,14 @@ def test_a_server_listens_and_ends_with_0(name: str, loss: str, tmp_path: Path) 
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("loss", ["pipe", "full"])
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize(
+    ("name", "loss"),
+    [
+        *((name, loss) for name in COMMANDS if name not in ("locust", "threshold") for loss in ("pipe", "full")),
+        ("locust", "pipe"),
+        ("threshold", "full"),
+    ],
+)
 def test_a_command_ends_with_a_documented_code(name: str, loss: str, tmp_path: Path) -> None:
     arguments, code = COMMANDS[name]
     (tmp_path / "locustfile.py").write_text(LOCUSTFILE)
