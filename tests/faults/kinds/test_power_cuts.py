@@ -93,6 +93,7 @@ recovery_within_s = 2
     [
         ("before", "data/journal", 1, EXIT_VALID),
         ("before", "data/journal", 12, EXIT_VALID),  # the cut gives up waiting
+        ("never", "data/journal", 1, EXIT_INVALID),
         ("after", "data/journal", 1, EXIT_INVALID),
         ("timer", "data/journal", 2, EXIT_INVALID),
         ("never", "journal", 1, EXIT_UNKNOWN),

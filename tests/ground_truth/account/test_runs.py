@@ -126,10 +126,8 @@ def test_the_healthy_twins_pass(tmp_path, way, seed):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(
-    ("seed", "name"), [(0, "BrokenCheckout"), (3, "OnlyLogsIn"), (7, "StopsInNextTask"), (11, "Coroutine")]
-)
-def test_each_kind_of_removal_alone_is_no_pass(tmp_path, seed, name):
+@pytest.mark.parametrize(("seed", "name"), list(enumerate(REMOVALS)))
+def test_each_removal_alone_is_no_pass(tmp_path, seed, name):
     run = Run(tmp_path, random.Random(seed).choice(WAYS), seed, ["Steady", name])
     assert (run.code, run.observed("unknown")) == (2, {REMOVALS[name]})
     run.assert_account_matches_log()

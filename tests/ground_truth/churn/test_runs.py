@@ -63,6 +63,7 @@ def assert_counts(fleet: Fleet, verdict: dict[str, Any]) -> None:
         pytest.param("ledger", False, False, id="ledger-healthy-all-return"),
         pytest.param("ledger", True, False, id="ledger-lossy-all-return"),
         pytest.param("ledger", True, True, id="ledger-lossy-killed"),
+        pytest.param("raft", False, False, id="raft-healthy-all-return"),
         pytest.param("raft", False, True, id="raft-healthy-killed"),
         pytest.param("raft", True, False, id="raft-lossy-all-return"),
     ],

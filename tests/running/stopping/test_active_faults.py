@@ -44,6 +44,7 @@ def assert_stopped_well(folder: Path, liveness: str = "unknown") -> None:
     "options",
     [
         pytest.param((*PAUSE, *PATIENT), id="stop-timeout"),
+        pytest.param(PAUSE, id="pause", marks=extended),
         pytest.param((*PAUSE, "--workers", "2"), id="workers", marks=extended),
         pytest.param(("--fault", "link app stall @3s for 100s"), id="stall", marks=extended),
     ],
@@ -68,8 +69,9 @@ def test_a_shape_ends_the_fault(tmp_path: Path) -> None:
 
 
 @extended
-def test_ctrl_c_ends_the_fault(tmp_path: Path) -> None:
-    options = ("-t", "200s", *PAUSE)
+@pytest.mark.parametrize("workers", ["0", "2"])
+def test_ctrl_c_ends_the_fault(tmp_path: Path, workers: str) -> None:
+    options = ("-t", "200s", *PAUSE, "--workers", workers)
     with closing(Command("run", write_plan(tmp_path), *options, directory=tmp_path)) as command:
         command.read_until("SIGSTOP")
         command.read_until(" users ")

@@ -171,8 +171,8 @@ def test_every_route_is_guarded(ui: Ui) -> None:
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "imports"),
-    [((*RUN, "--workers", "1"), ""), (LOCUST, "FastHttpUser"), (LOCUST, "Feed")],
-    ids=["master", "drop-in", "feed"],
+    [(RUN, ""), ((*RUN, "--workers", "1"), ""), (LOCUST, "FastHttpUser"), (LOCUST, "Feed")],
+    ids=["run", "master", "drop-in", "feed"],
 )
 def test_every_way_to_start_the_ui_is_guarded(tmp_path: Path, command: tuple[str, ...], imports: str) -> None:
     with guarded_ui(tmp_path, *command, imports=imports) as ui:
