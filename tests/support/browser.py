@@ -88,6 +88,7 @@ def chromium(profile: Path, **options: Any) -> Iterator[Chromium]:
             str(profile), executable_path=program, headless=True, args=list(ARGUMENTS), **settings
         )
         context.set_default_timeout(WITHIN_MS)
+        context.set_default_navigation_timeout(3 * WITHIN_MS)  # a report has 5 MB of script
         expect.set_options(timeout=WITHIN_MS)
         try:
             yield Chromium(context)

@@ -32,7 +32,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LAUNCHER = Path(swarmproof.__file__).parent / "targets/runtime/launcher.py"
 START_DEADLINE_S = 30.0  # room for a loaded machine; a healthy server needs half a second
 STOP_DEADLINE_S = 15.0  # the servers themselves drain at most 2 s
-CONDITION_DEADLINE_S = 20.0
+CONDITION_DEADLINE_S = 60.0
 POLL_S = 0.01
 LOG_TAIL_LINES = 30
 

@@ -184,7 +184,7 @@ def test_a_killed_worker_is_named_lost_and_what_it_sent_is_in_the_history(tmp_pa
 def test_a_run_that_is_interrupted_is_complete_up_to_there(tmp_path: Path, number: signal.Signals) -> None:
     with locust(tmp_path, "--headless", "-u", "2", "-r", "2", "-t", "60s") as process:
         progress = tmp_path / "runs" / "latest" / "progress.jsonl"
-        wait_until(lambda: progress.exists() and len(progress.read_text().splitlines()) > 2, "progress", 60)
+        wait_until(lambda: progress.exists() and len(progress.read_text().splitlines()) > 2, "progress")
         begin = time.monotonic()
         process.send_signal(number)
         output, _ = process.communicate(timeout=END_DEADLINE_S)
