@@ -14,10 +14,12 @@ from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.support.processes import CONDITION_DEADLINE_S, Process
+from tests.support.processes import Process
 from tests.support.verdicts import code_of_run
 
 RUN_DEADLINE_S = 90.0
+#: The least run time of a load that a condition ends.
+CONDITION_WITHIN_S = 20.0
 # For runs that wait for replies to time out: a healthy reply beats it even if the server is paused for two seconds.
 SHORT_TIMEOUT_S = 2.5
 SHORT_TIMEOUT = ("--timeout", str(SHORT_TIMEOUT_S))
@@ -72,7 +74,7 @@ def run_locust(
     `condition`: interrupted once this holds as well.
     """
     if requests or condition:
-        seconds, until = max(seconds, CONDITION_DEADLINE_S), until or (0, 0)
+        seconds, until = max(seconds, CONDITION_WITHIN_S), until or (0, 0)
     path = scenario if scenario.endswith(".py") else str(Path(locustfiles.__path__[0]) / f"{scenario}.py")
     command = [sys.executable, "-m", "locust", "-f", path, "--headless", "--only-summary"]
     command += ["-u", str(users), "-r", "100", "-t", f"{seconds:g}s", "--run-dir", str(directory / "run")]

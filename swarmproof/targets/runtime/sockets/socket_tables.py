@@ -15,7 +15,8 @@ from typing import Final, NamedTuple
 
 _NETLINK_SOCK_DIAG: Final = 4
 _SOCK_DIAG_BY_FAMILY: Final = 20
-_DUMP_REQUEST: Final = 0x301
+_REQUEST, _DUMP_REQUEST = 0x1, 0x301
+_ANY_COOKIE: Final = b"\xff" * 8
 _ERROR, _DONE = 2, 3
 #: SKNLGRP_INET_TCP_DESTROY and SKNLGRP_INET6_TCP_DESTROY, as bits.
 _DESTROYED_TCP: Final = 0b101
@@ -159,6 +160,27 @@ class SocketTables:
                     return
                 yield data[at + _HEADER.size : at + length]
                 at += (length + 3) & ~3
+
+
+def other_end(accepted: socket.socket) -> InetSocket | None:
+    """Look up the TCP socket that made this connection, without a dump. None if the kernel does not name it.
+
+    Errors: OSError.
+    """
+    if not hasattr(socket, "AF_NETLINK"):
+        return None
+    ends = accepted.getpeername(), accepted.getsockname()
+    hosts = (socket.inet_pton(accepted.family, end[0]) for end in ends)
+    request = struct.pack("=BB2xI", accepted.family, socket.IPPROTO_TCP, _ALL_STATES)
+    request += struct.pack("!HH16s16s4x8s", *(end[1] for end in ends), *hosts, _ANY_COOKIE)
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel:
+        kernel.settimeout(_DUMP_WITHIN_S)
+        kernel.send(_HEADER.pack(_HEADER.size + len(request), _SOCK_DIAG_BY_FAMILY, _REQUEST, 0, 0) + request)
+        reply = kernel.recv(_READ_BYTES)
+    if _HEADER.unpack_from(reply)[1] != _SOCK_DIAG_BY_FAMILY:
+        return None
+    found = _inet_socket(reply[_HEADER.size :])
+    return None if found.state == LISTEN else found  # the kernel falls back to a listener at the same port
 
 
 def cookie_of(one: socket.socket) -> int:
