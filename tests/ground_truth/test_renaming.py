@@ -51,5 +51,6 @@ def test_values(tmp_path):
     assert_same_verdicts(run(values, tmp_path, str(tmp_path)), values.CASES)
 
 
+@pytest.mark.timeout(600)
 def test_resources(tmp_path):
     assert_same_verdicts(run(resources, tmp_path), resources.CASES)

@@ -21,7 +21,7 @@ from tests.ground_truth.resources.cases import CASES, CORE, ROUNDS, SECRET, USER
 from tests.ground_truth.values.test_runs import counts
 from tests.support.processes import Process
 
-pytestmark = pytest.mark.further
+pytestmark = [pytest.mark.further, pytest.mark.timeout(600)]  # all cases together take 90 s of CPU time
 
 HERE = Path(__file__).parent
 
