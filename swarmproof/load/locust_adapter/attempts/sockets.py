@@ -10,8 +10,8 @@ import ssl
 from typing import Any, Final
 
 import gevent.socket
-import gevent.ssl
 
+from swarmproof.load.locust_adapter.connections.tls_writes import observe_tls_writes
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.load.locust_adapter.runtime.tls_resets import observe_tls_reads
 from swarmproof.records.tracking.call_log import CallLog, current_log
@@ -85,11 +85,15 @@ def _received(sock: Any, result: Any, arguments: tuple[Any, ...], named: dict[st
         log.end(call)
 
 
+def _after_send(sock: Any, data: Any, count: int) -> None:
+    if count and (log := current_log()) and not log.is_covered:
+        _sent(log, sock, _head_of(data)[:count])
+
+
 def _sending(original: Function) -> Function:
     def send(sock: Any, data: Any, *arguments: Any, **named: Any) -> Any:
         count = original(sock, data, *arguments, **named)
-        if count and (log := current_log()) and not log.is_covered:
-            _sent(log, sock, _head_of(data)[:count])
+        _after_send(sock, data, count)
         return count
 
     return send
@@ -131,11 +135,11 @@ def observe_sockets() -> None:
         (gevent.socket.socket, _sending_parts, ("sendmsg",)),
         (gevent.socket.socket, _receiving, ("recv", "recv_into")),
         (gevent.socket.socket, _connecting, ("connect", "connect_ex")),
-        (gevent.ssl.SSLSocket, _sending, ("send", "write")),
         (ssl.SSLObject, _sending, ("write",)),  # asyncio's TLS
         (ssl.SSLObject, _receiving, ("read",)),
     ):
         for name in names:
             if hasattr(owner, name):
                 wrap(owner, name, make)
+    observe_tls_writes(_after_send)
     observe_tls_reads(_received)

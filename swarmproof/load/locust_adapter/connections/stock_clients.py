@@ -15,6 +15,7 @@ from urllib3 import HTTPSConnectionPool
 from urllib3.util.ssl_ import create_urllib3_context, resolve_cert_reqs
 
 from swarmproof.load.locust_adapter.connections.openssl import find_openssl
+from swarmproof.load.locust_adapter.connections.tls_writes import isolate_tls_failures
 from swarmproof.load.locust_adapter.connections.trust_stores import TrustStores, share_trust_stores
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
@@ -28,6 +29,7 @@ _MAX_CLIENT_CERTIFICATES: Final = 32
 @functools.cache
 def wrap_connections() -> None:
     """Install the wrappers of this package."""
+    isolate_tls_failures()
     stores = share_trust_stores(openssl) if (openssl := find_openssl()) else None
     if stores is None:
         around(connectionpool, "init_ssl_context")(_skip_unused_bundle)

@@ -10,7 +10,7 @@ import os
 import socket
 import ssl
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 import gevent.ssl
@@ -31,6 +31,13 @@ def _was_reset(sock: socket.socket) -> bool:
     return False
 
 
+def clear_error_queue(error: OSError) -> None:
+    """Remove a system error from OpenSSL's queue; see `tls_writes`. `ssl` does that only when it raises an SSLError."""
+    if error.errno and not isinstance(error, ssl.SSLError):
+        with suppress(ssl.SSLError):
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("none")
+
+
 def _reading(original: Function) -> Function:
     def read_or_raise(sock: Any, nbytes: int = 2014, buffer: Any = None) -> Any:
         suppresses, sock.suppress_ragged_eofs = sock.suppress_ragged_eofs, False
@@ -46,7 +53,11 @@ def _reading(original: Function) -> Function:
             sock.suppress_ragged_eofs = suppresses
 
     def read(sock: Any, *arguments: Any, **named: Any) -> Any:
-        result = (read_or_raise if _raising else original)(sock, *arguments, **named)
+        try:
+            result = (read_or_raise if _raising else original)(sock, *arguments, **named)
+        except OSError as error:
+            clear_error_queue(error)
+            raise
         for observer in _observers:
             observer(sock, result, arguments, named)
         return result
@@ -55,19 +66,20 @@ def _reading(original: Function) -> Function:
 
 
 @functools.cache
-def _wrap_reads() -> None:
+def wrap_tls_reads() -> None:
+    """Install the wrapper, once."""
     wrap(gevent.ssl.SSLSocket, "read", _reading)
 
 
 def observe_tls_reads(observer: Function) -> None:
     """Call `observer(socket, result, arguments, keywords)` after each read."""
-    _wrap_reads()
+    wrap_tls_reads()
     _observers.append(observer)
 
 
 @contextmanager
 def raising_tls_resets() -> Iterator[None]:
-    _wrap_reads()
+    wrap_tls_reads()
     _raising.append(None)
     try:
         yield
