@@ -117,6 +117,22 @@ def test_listeners_are_outside_the_period(tmp_path, way, workers):
     assert any("test_start" in text for text in contents.result.observed)
 
 
+@extended
+def test_a_ramp_does_not_continue_during_the_test_stop_of_a_master(tmp_path):
+    script = """
+@locust.events.test_stop.add_listener
+def clean_up(environment, **_):
+    if isinstance(environment.runner, locust.runners.MasterRunner):
+        gevent.sleep(4)
+    else:
+        get(environment, "/clean-up")
+"""
+    _, contents, arrived = run(tmp_path, script, "-u", "20", "-r", "1", "-t", "2s", "--workers=1")
+    assert max(arrived) < contents.info.load.end_ns / 1e9 + 2
+    assert (tmp_path / "log").read_text().count("/clean-up") == 1
+    assert not contents.info.load.lost_workers
+
+
 @pytest.mark.extended
 def test_a_request_of_the_load_counts_if_it_ends_during_test_stop(tmp_path):
     script = """

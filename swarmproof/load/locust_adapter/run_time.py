@@ -161,5 +161,16 @@ def before_first_users(worker: Any, announce: Callable[[], None]) -> None:
     worker.start_worker = announce_and_start
 
 
+def ignore_spawn_jobs(worker: Any, is_ignored: Callable[[], bool]) -> None:
+    """Leave a worker's number of users unchanged by the master's jobs that arrive while `is_ignored()`."""
+    start_worker = worker.start_worker
+
+    def start_unless_ignored(user_classes_count: dict[str, int], **keywords: Any) -> None:
+        if not is_ignored():
+            start_worker(user_classes_count, **keywords)
+
+    worker.start_worker = start_unless_ignored
+
+
 def _sleep_until(due_ns: float) -> None:
     gevent.sleep(max(0.0, (due_ns - time.monotonic_ns()) / 1e9))

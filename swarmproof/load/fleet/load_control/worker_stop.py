@@ -9,9 +9,10 @@ from typing import Any, Final
 
 import gevent
 from gevent.event import Event
-from locust.runners import STATE_RUNNING, MasterRunner, WorkerRunner
+from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
+from swarmproof.load.locust_adapter.run_time import ignore_spawn_jobs
 
 _LISTENERS_BEGIN: Final = "swarmproof_test_stop_begins"
 _LISTENERS_END: Final = "swarmproof_test_stop_ends"
@@ -24,23 +25,19 @@ class WorkerStop:
 
     def __init__(self, environment: Any) -> None:
         self._runner, events = environment.runner, environment.events
-        self._was_running = self._has_announced = False
+        self._has_announced = False
         self._timer: Any = None
         self._listeners_ended = Event()
         if isinstance(self._runner, WorkerRunner):
             self._runner.register_message(_LISTENERS_BEGIN, self._start_timer)
             self._runner.register_message(_LISTENERS_END, self._end_timer)
+            ignore_spawn_jobs(self._runner, lambda: self._timer is not None)  # the master continues its ramp
         elif isinstance(self._runner, MasterRunner):
-            events.test_stopping.add_listener(self._note_state)
             prepend_listener(events.test_stop, self._announce_begin)
             after_listeners(events.test_stop, self._announce_end)
 
-    def _note_state(self, **_: Any) -> None:
-        """A master that is still spawning would start a second test in a stopped worker."""
-        self._was_running = self._runner.state == STATE_RUNNING
-
     def _announce_begin(self, **_: Any) -> None:
-        self._has_announced = bool(self._was_running and self._runner.user_count)
+        self._has_announced = bool(self._runner.user_count)
         if self._has_announced:
             self._runner.send_message(_LISTENERS_BEGIN)
 
@@ -53,7 +50,7 @@ class WorkerStop:
         self._timer = gevent.spawn(self._stop_users_if_late)
 
     def _stop_users_if_late(self) -> None:
-        if not self._listeners_ended.wait(_AFTER_S) and self._runner.state == STATE_RUNNING:
+        if not self._listeners_ended.wait(_AFTER_S) and self._runner.state in (STATE_SPAWNING, STATE_RUNNING):
             self._runner.stop()
 
     def _end_timer(self, **_: Any) -> None:
@@ -61,3 +58,4 @@ class WorkerStop:
         self._listeners_ended.set()
         if self._timer is not None:
             self._timer.join()
+            self._timer = None
