@@ -123,7 +123,8 @@ def assert_recovery(outcome: Outcome) -> None:
         assert reported[name]["recovered"] is True, name
     for name in truth.unrecovered:
         assert reported[name]["recovered"] in {True: [False], False: [None], None: [False, None]}[outcome.saw_deadline]
-    # While all users wait in requests of other names, a name is not sent and so has no outage.
-    affected = {name for name in truth.names if reported.get(name, {}).get("outage_s") != 0}
-    for name in truth.unrecovered or affected or truth.names:
+    # While all users retry requests of other names, a name is not sent and so has no outage.
+    refused = {name for name in truth.names if truth.times_ns(name, store.REFUSED, store.HUNG)}
+    with_outage = {name for name in truth.names if reported.get(name, {}).get("outage_s") != 0}
+    for name in truth.unrecovered or refused | with_outage or truth.names:
         assert abs(reported[name]["outage_s"] - truth.outage_s(name)) < OUTAGE_ERROR_S, name

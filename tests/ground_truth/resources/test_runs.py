@@ -25,8 +25,8 @@ pytestmark = [pytest.mark.further, pytest.mark.timeout(600)]  # all cases togeth
 
 HERE = Path(__file__).parent
 
-#: How Locust is run, and with which cases. The first is in the main suite.
-WAYS = {"workers": CORE, "one": tuple(CASES), "web": CORE}
+#: How Locust is run, and with which cases. pytest groups tests by the index of a parameter, so "one" is first.
+WAYS = {"one": tuple(CASES), "workers": CORE, "web": CORE}
 MARKS = {way: [] if way == "workers" else [pytest.mark.extended] for way in WAYS}
 
 
@@ -41,12 +41,19 @@ def outcome(request, tmp_path_factory):
     return json.loads((run / "verdict.json").read_text()), truth, run
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(one, marks=[] if one in CORE else [pytest.mark.extended]) for one in CASES]
-)
-def test_the_verdict_and_counts_equal_the_truth(outcome, name, request):
-    if name not in WAYS[request.node.callspec.params["outcome"]]:
-        pytest.skip("this case runs in one process only")
+@pytest.mark.parametrize("name", CORE)
+def test_the_verdict_and_counts_equal_the_truth(outcome, name):
+    assert_truth(outcome, name)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", [name for name in CASES if name not in CORE])
+@pytest.mark.parametrize("outcome", ["one"], indirect=True)
+def test_the_other_cases_equal_the_truth_in_one_process(outcome, name):
+    assert_truth(outcome, name)
+
+
+def assert_truth(outcome, name):
     (verdict, truth, _), case = outcome, CASES[name]
     check, damage = check_named(verdict, f"ledger {name}"), dict(truth["damage"].get(name, {}))
     assert check["verdict"] == case.verdict, check["reason"]
