@@ -182,7 +182,7 @@ MOVED = {
     "swarmproof.load.fleet.console": "swarmproof.load.fleet.conclusion.summary",
     "swarmproof.load.fleet.default_options": "swarmproof.load.locust_adapter.default_options",
     "swarmproof.load.fleet.distributed.path_watch": "swarmproof.load.locust_adapter.runtime.path_watch",
-    "swarmproof.load.fleet.final_reading._tls_resets": "swarmproof.load.locust_adapter.runtime.tls_resets",
+    "swarmproof.load.fleet.final_reading._tls_resets": "swarmproof.load.locust_adapter.connections.tls_sockets",
     "swarmproof.load.fleet.final_reads": "swarmproof.load.fleet.final_reading.stores",
     "swarmproof.load.fleet.handover": "swarmproof.load.fleet.startup.main_job",
     "swarmproof.load.fleet.health": "swarmproof.load.fleet.recording.generator_health",

@@ -18,7 +18,7 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.fleet.startup.launch import is_planned
-from swarmproof.load.locust_adapter.runtime.tls_resets import raising_tls_resets
+from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_resets
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError

@@ -11,9 +11,8 @@ from typing import Any, Final
 
 import gevent.socket
 
-from swarmproof.load.locust_adapter.connections.tls_writes import observe_tls_writes
+from swarmproof.load.locust_adapter.connections.tls_sockets import observe_tls_reads, observe_tls_writes
 from swarmproof.load.locust_adapter.patches import Function, wrap
-from swarmproof.load.locust_adapter.runtime.tls_resets import observe_tls_reads
 from swarmproof.records.tracking.call_log import CallLog, current_log
 from swarmproof.records.tracking.call_outcomes import READING
 

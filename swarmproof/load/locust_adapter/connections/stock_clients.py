@@ -15,7 +15,7 @@ from urllib3 import HTTPSConnectionPool
 from urllib3.util.ssl_ import create_urllib3_context, resolve_cert_reqs
 
 from swarmproof.load.locust_adapter.connections.openssl import find_openssl
-from swarmproof.load.locust_adapter.connections.tls_writes import isolate_tls_failures
+from swarmproof.load.locust_adapter.connections.tls_sockets import isolate_tls_failures
 from swarmproof.load.locust_adapter.connections.trust_stores import TrustStores, share_trust_stores
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
 

@@ -49,7 +49,7 @@ UNSENT = ["cases/a.url", "flag", "listed/b", "more/a.txt"]
 TLS_CLIENT = """
 from gevent import monkey; monkey.patch_all()
 import socket, ssl, struct, sys, gevent
-from swarmproof.load.locust_adapter.runtime.tls_resets import raising_tls_resets
+from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_resets
 
 def serve(resets):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

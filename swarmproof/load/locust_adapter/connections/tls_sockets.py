@@ -1,7 +1,10 @@
-"""Wraps the reads of TLS sockets: for their observers, and to make a reset an error during the final reads.
+"""Wraps the reads and writes of TLS sockets: for their observers, and to correct two errors of Python.
 
 Some versions of Python, such as 3.11.7, report a reset as an end without `close_notify`, which HTTP clients accept. A
-body that ends with its connection would then look complete.
+body that ends with its connection would then look complete to the final reads.
+
+Newer versions of Python and OpenSSL leave a failed write in the error queue of the thread, which all users share. Reads
+on healthy connections then raise that error too (CPython issue 148594).
 """
 
 import errno
@@ -9,6 +12,7 @@ import functools
 import os
 import socket
 import ssl
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Final
@@ -17,7 +21,8 @@ import gevent.ssl
 
 from swarmproof.load.locust_adapter.patches import Function, wrap
 
-_observers: Final[list[Function]] = []
+_read_observers: Final[list[Function]] = []
+_write_observers: Final[list[Function]] = []
 #: One item for each open `raising_tls_resets`.
 _raising: Final[list[None]] = []
 
@@ -31,8 +36,8 @@ def _was_reset(sock: socket.socket) -> bool:
     return False
 
 
-def clear_error_queue(error: OSError) -> None:
-    """Remove a system error from OpenSSL's queue; see `tls_writes`. `ssl` does that only when it raises an SSLError."""
+def _clear_error_queue(error: OSError) -> None:
+    """Remove a system error from OpenSSL's queue. `ssl` does that only when it raises an SSLError."""
     if error.errno and not isinstance(error, ssl.SSLError):
         with suppress(ssl.SSLError):
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("none")
@@ -56,9 +61,9 @@ def _reading(original: Function) -> Function:
         try:
             result = (read_or_raise if _raising else original)(sock, *arguments, **named)
         except OSError as error:
-            clear_error_queue(error)
+            _clear_error_queue(error)
             raise
-        for observer in _observers:
+        for observer in _read_observers:
             observer(sock, result, arguments, named)
         return result
 
@@ -66,22 +71,54 @@ def _reading(original: Function) -> Function:
 
 
 @functools.cache
-def wrap_tls_reads() -> None:
-    """Install the wrapper, once."""
+def _wrap_reads() -> None:
     wrap(gevent.ssl.SSLSocket, "read", _reading)
 
 
 def observe_tls_reads(observer: Function) -> None:
     """Call `observer(socket, result, arguments, keywords)` after each read."""
-    wrap_tls_reads()
-    _observers.append(observer)
+    _wrap_reads()
+    _read_observers.append(observer)
 
 
 @contextmanager
 def raising_tls_resets() -> Iterator[None]:
-    wrap_tls_reads()
+    _wrap_reads()
     _raising.append(None)
     try:
         yield
     finally:
         _raising.pop()
+
+
+def _writing(original: Function) -> Function:
+    def write(sock: Any, data: Any, *arguments: Any, **named: Any) -> Any:
+        try:
+            count = original(sock, data, *arguments, **named)
+        except OSError as error:
+            _clear_error_queue(error)
+            raise
+        for observer in _write_observers:
+            observer(sock, data, count)
+        return count
+
+    return write
+
+
+@functools.cache
+def _wrap_writes() -> None:
+    for name in ("send", "write"):
+        wrap(gevent.ssl.SSLSocket, name, _writing)
+
+
+def observe_tls_writes(observer: Function) -> None:
+    """Call `observer(socket, data, count)` after each write."""
+    _wrap_writes()
+    _write_observers.append(observer)
+
+
+def isolate_tls_failures() -> None:
+    """Let a failed write affect only its connection. Python 3.11 clears the queue by itself."""
+    if sys.version_info >= (3, 12):
+        _wrap_writes()
+        _wrap_reads()  # a read writes an alert when the connection has ended
