@@ -39,20 +39,23 @@ class Trial:
     then_options: Table = field(default_factory=dict)
     claims: str = "no lost writes"
     nodes: int = 3
+    #: With 0, the load ends by itself after its faults.
     seconds: int = 8
     rate: str = "100/s"
 
     def followed(self) -> "Trial":
         settings, options = {**self.settings, **self.then_settings}, {**self.options, **self.then_options}
         # A valid run needs load after the last heal, which is late on a busy machine.
-        return replace(self, settings=settings, options=options, seconds=self.seconds + 12 * bool(self.faults))
+        seconds = self.seconds + 12 if self.faults and self.seconds else self.seconds
+        return replace(self, settings=settings, options=options, seconds=seconds)
 
     def plan(self, kind: str) -> str:
+        run_time = f"{self.seconds}s" if self.seconds else ""
         tables: list[tuple[str, Table]] = [
             ("", {"seed": 1, "claims": self.claims}),
             ("[[target]]", {"kind": kind, "nodes": self.nodes}),
             ("[target.settings]", self.settings),
-            ("[load]", {"locustfile": "store_kv", "users": 12, "run_time": f"{self.seconds}s", "rate": self.rate}),
+            ("[load]", {"locustfile": "store_kv", "users": 12, "run_time": run_time, "rate": self.rate}),
             ("[load.options]", self.options),
             *(("[[fault]]", fault) for fault in self.faults),
         ]
@@ -138,7 +141,7 @@ TRIALS: Mapping[tuple[str, str], Trial] = {
         ({**RESTART, "target": "majority", "at": "5s"}, {**RESTART, "target": "leader", "at": "8s"}),
         options={"workload": "queue"},
         then_options={"quorum_queues": True},
-        seconds=60,
+        seconds=0,  # the second kill waits for two restarts, which take a minute on a busy machine
         rate="",  # as for Patroni: two nodes can take longer to restart than a request may wait
     ),
 }

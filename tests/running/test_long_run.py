@@ -54,12 +54,12 @@ step_progress.STALL_S, step_progress.SHOW_EVERY_S = 4, 0.5
 SLOW_HISTOGRAMS = """
 from swarmproof.records.measurements import latency
 
-def slowly(path, read=latency.deltas_with_share):
+def slowly(*arguments, read=latency.deltas_with_share):
     pathlib.Path("reading").touch()
     for number in range(70):
         time.sleep(0.1)
         yield {"clock": latency.read_clock(), "operations": {}}, number / 70
-    yield from read(path)
+    yield from read(*arguments)
 
 latency.deltas_with_share = slowly
 """

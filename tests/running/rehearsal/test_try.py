@@ -94,7 +94,7 @@ def test_repeated_users_show_bad_rows_and_missed_writes(tmp_path):
     code, output = try_script(tmp_path, scripts.REPEATED, "--repeat", "9")
     assert (code, failed(output)) == (1, {"buy", "orders"}), output
     assert [served(tmp_path).count(path) for path in ("/checkout", "guest", "admin")] == [6, 9, 2]
-    once = ('"amount"', "/ok/guest", "people.csv, line 4", "3 of 6 times", "write 3: POST", "write 2: POST", "exceeds")
+    once = ('"amount"', "/ok/guest ", "people.csv, line 4", "3 of 6 times", "write 3: POST", "write 2: POST", "exceeds")
     assert [text for text in once if output.count(text) != 1] == [], output
 
 
