@@ -107,7 +107,9 @@ def test_simulated_run(tmp_path: Path, workload: str, kind: str, seed: int) -> N
 @pytest.mark.extended
 @pytest.mark.parametrize("real", REAL, ids=str)
 def test_real_run(tmp_path: Path, real: Real) -> None:
-    with RealRun(real, tmp_path) as live:
+    # Four users can all be late holders of a lock at once, and the verdict would note that silence.
+    options = ("-u", "10", "-r", "10") if real.workload == "lock" else ()
+    with RealRun(real, tmp_path, options=options) as live:
         code, run = live.finish()
         assert code_of_run(code, run) == 0
     if code:  # a pause of the machine would make every copy UNKNOWN, damaged or not
