@@ -8,7 +8,7 @@ from tests.end_to_end.shorter import run_shorter
 from tests.support.components import require_zookeeper
 
 # With a count, the last pause ends well before the load does, and its recovery can be seen.
-SHORTER = {'run_time = "25s"': 'run_time = "18s"', 'at = "5s"': 'at = "4s"', 'every = "3s"': 'every = "2s"\ncount = 4'}
+SHORTER = {'run_time = "25s"': "", 'at = "5s"': 'at = "4s"', 'every = "3s"': 'every = "2s"\ncount = 4'}
 
 
 @pytest.mark.slow
