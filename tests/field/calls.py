@@ -5,6 +5,7 @@ import http.client
 import io
 import itertools
 import json
+import re
 from types import SimpleNamespace
 from typing import NamedTuple
 
@@ -34,7 +35,9 @@ def http_call(exchange: Exchange) -> Call | None:
         response.begin()
         reply = response.read()
     except http.client.HTTPException:
-        return Call(name, body)
+        # A kill can fall between the headers and the body. Such a request cannot have taken effect.
+        length = re.search(r"(?im)^content-length: (\d+)", head)
+        return Call(name, body, False if length and len(body.encode()) < int(length[1]) else None)
     if response.getheader("Content-Encoding") == "gzip":
         reply = gzip.decompress(reply)
     is_ok = response.status < 400 if response.status < 500 else None

@@ -7,7 +7,8 @@ from collections import Counter
 import pytest
 
 from tests.field.applications import APPLICATIONS
-from tests.field.calls import Call
+from tests.field.calls import Call, http_call
+from tests.field.capture import Exchange
 from tests.field.comparison import KILLED, LOSS, Truth, compare
 from tests.field.truth import Objects
 from tests.project.test_layout import SOURCE
@@ -28,6 +29,12 @@ def test_the_truth_counts_each_kind_of_loss() -> None:
     calls += [Call("DELETE /notes/2", "", True), Call("DELETE /notes/3", "", None)]
     counts = Objects("notes", "/notes", dict).count(calls, {"1": {"title": "kept"}, "2": {}, "5": {}})
     assert counts == Counter(acknowledged=6, changes=3, deletions=1, lost=2, lost_edits=1, came_back=1)
+
+
+@pytest.mark.parametrize(("body", "is_ok"), [("", False), ('{"a"', False), ('{"a":"é"}', None)])
+def test_only_a_complete_request_may_take_effect_without_a_reply(body: str, is_ok: bool | None) -> None:
+    request = f"PUT /notes/1 HTTP/1.1\r\nContent-Length: 10\r\n\r\n{body}".encode()
+    assert http_call(Exchange(request, is_marked=True)) == Call("PUT /notes/1", body, is_ok)
 
 
 def _mismatches(condition=LOSS, *, lost=2, reported=2, acknowledged=9, requests=20, code=1, starts=2, name="notes"):
