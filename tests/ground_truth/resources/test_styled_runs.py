@@ -24,10 +24,10 @@ HERE = Path(__file__).parent
 @pytest.fixture(scope="module")
 def run(tmp_path_factory):
     @cache
-    def once(way):
+    def once(way, users=USERS):
         folder = tmp_path_factory.mktemp("styles")
         with application() as url:  # after SIGTERM, a mixed load would cut its final reads short
-            load(HERE / "styled_users.py", folder, way, url, users=USERS, env={"WAY": way}, stop=signal.SIGINT)
+            load(HERE / "styled_users.py", folder, way, url, users=users, env={"WAY": way}, stop=signal.SIGINT)
             truth = json.loads(post(f"{url}/_truth"))
         return json.loads((folder / "runs/latest/verdict.json").read_text()), truth, folder / "runs/latest"
 
@@ -80,7 +80,8 @@ def test_a_dropped_write_never_passes(outcome, name):
     assert ledger(outcome, name)["verdict"] == ("invalid" if is_visible else "unknown")
 
 
-def test_objects_that_the_list_did_not_show_at_once_are_found_and_removed_later(outcome):
+def test_objects_that_the_list_did_not_show_at_once_are_found_and_removed_later(run):
+    outcome = run("workers", users=1)  # the list works again as soon as any user is done
     assert outcome[1]["refused"]["listed-unsteady"] > 0
     assert (ledger(outcome, "listed-unsteady")["verdict"], outcome[1]["rows"]["listed-unsteady"]) == ("valid", 0)
 
