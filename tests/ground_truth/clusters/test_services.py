@@ -24,6 +24,18 @@ class Client(HttpUser):
     def get(self):
         self.client.get("/")
 """
+#: The clean-up can remove the database first, and the worker would log that as well.
+COPY_LOG_AT_STOP = """
+import shutil
+from pathlib import Path
+
+from locust import events
+
+@events.test_stop.add_listener
+def copy_log(**_):
+    folder = Path(__file__).parent
+    shutil.copy(folder / "runs/latest/nodes/worker/log", folder / "at-stop.log")
+"""
 CODES = {"valid": 0, "invalid": 1, "unknown": 2}
 
 
@@ -62,7 +74,7 @@ CONTAINERS = [
 
 class WorkerRun(Harness):
     def outcome(self, case):
-        (self._folder / "scenario.py").write_text(SCENARIO)
+        (self._folder / "scenario.py").write_text(SCENARIO + COPY_LOG_AT_STOP)
         targets, host = self._containers(case) if case.interval_s else self._commands(case)
         (self._folder / "plan.toml").write_text(
             f"tolerate = {json.dumps([case.tolerate] if case.tolerate else [])}\n"
@@ -73,7 +85,8 @@ class WorkerRun(Harness):
         )
         code = self._start("main", "swarmproof", "run", "plan.toml").wait(DEADLINE_S)
         await_nothing_left(self._mark)
-        lines = (self._run / "nodes/worker/log").read_text().splitlines()
+        log = self._folder / "at-stop.log" if case.ends == "healthy" else self._run / "nodes/worker/log"
+        lines = log.read_text().splitlines()
         return code, self._json("verdict.json"), [json.loads(one)["event"] for one in lines if one.startswith('{"e')]
 
     def _commands(self, case):
@@ -113,8 +126,6 @@ def param(case):
 def test_the_verdict_agrees_with_the_workers_log(tmp_path, case):
     with WorkerRun(tmp_path) as run:
         code, verdict, events = run.outcome(case)
-    if case.interval_s and case.ends == events[-2] == "healthy":
-        events.pop()  # the clean-up removed the database before the worker
     assert {"unhealthy", "exit"} & set(events)
     assert case.ends in ("", events[-1])
     assert code_without_lag(code, verdict) == CODES[case.verdict], verdict["summary"]
