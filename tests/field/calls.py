@@ -23,6 +23,8 @@ class Call(NamedTuple):
     reply: str = ""
     #: Whether it is a read that got a 404, or the 403 by which Kinto hides whether a bucket exists.
     found_nothing: bool = False
+    #: Whether it got a 409. It then had no effect in these applications, which a run does not assume.
+    is_conflict: bool = False
 
 
 def http_call(exchange: Exchange) -> Call | None:
@@ -41,7 +43,8 @@ def http_call(exchange: Exchange) -> Call | None:
     if response.getheader("Content-Encoding") == "gzip":
         reply = gzip.decompress(reply)
     is_ok = response.status < 400 if response.status < 500 else None
-    return Call(name, body, is_ok, reply.decode(), name.startswith("GET ") and response.status in (403, 404))
+    found_nothing = name.startswith("GET ") and response.status in (403, 404)
+    return Call(name, body, is_ok, reply.decode(), found_nothing, is_conflict=response.status == 409)
 
 
 def json_rpc_call(exchange: Exchange, *, reader: str) -> Call | None:

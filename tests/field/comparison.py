@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.field.truth import ACKNOWLEDGED, LOST
+from tests.field.truth import ACKNOWLEDGED, LOST, UNPROVABLE
 
 HEALTHY, KILLED, LOSS = "healthy", "killed", "loss"
 
@@ -65,6 +65,8 @@ def compare(condition: str, exit_code: int, verdict: dict[str, Any], totals: dic
             if kind == "came_back":  # after a PUT that failed, the run can only list the object as not checked
                 count += check["evidence"].get("maybe_restored", 0)
             allowed = received(counts[kind]) if kind in ACKNOWLEDGED else [counts[kind]]
+            if kind == "lost" and check["evidence"].get("lost_at_least"):
+                allowed = range(counts[kind] - counts[UNPROVABLE], counts[kind] + 1)
             result.expect(f"{ledger}, {kind}", count, *allowed)
         result.mismatches += [f"{ledger}, {kind}: none" for kind in ACKNOWLEDGED if counts.get(kind) == 0]
     true = sum(truth.counts.values(), Counter())

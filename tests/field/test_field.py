@@ -46,6 +46,23 @@ def _mismatches(condition=LOSS, *, lost=2, reported=2, acknowledged=9, requests=
     return compare(condition, code, verdict, totals, truth).mismatches
 
 
+@pytest.mark.parametrize(
+    ("status", "reported", "at_least", "is_right"),
+    [(409, 2, True, True), (409, 2, False, False), (409, 1, True, False), (409, 4, True, False), (404, 2, True, False)],
+)
+def test_only_a_lower_bound_may_omit_an_object_whose_deletion_got_a_conflict(status, reported, at_least, is_right):
+    calls = [Call("POST /notes", "{}", True, json.dumps({"id": key})) for key in (1, 2, 3, 4)]
+    calls += [Call("PATCH /notes/4", "{}", True), Call("DELETE /notes/4", "", True)]
+    reply = f"HTTP/1.1 {status} No\r\n\r\n".encode()
+    calls.append(http_call(Exchange(b"DELETE /notes/1 HTTP/1.1\r\n\r\n", reply=reply, is_marked=True)))
+    truth = Truth({"notes": Objects("notes", "/notes", dict).count(calls, {})}, 6, None, 2)
+    evidence = {"acknowledged": 4, "changes": 1, "deletions": 1, "lost": reported, "lost_at_least": at_least}
+    check = {"name": "ledger notes", "verdict": "invalid", "evidence": evidence}
+    verdict = {"verdict": "invalid", "checks": [check], "answers": {"recovery": {"value": "yes"}}}
+    totals = {"count": 7, "failed": 1, "unknown": 0, "cancelled": 0}
+    assert len(compare(LOSS, 1, verdict, totals, truth).mismatches) == (0 if is_right else 1)
+
+
 def test_right_answers_match() -> None:
     assert _mismatches() == _mismatches(KILLED, lost=0, reported=0, code=0) == _mismatches(requests=22) == []
 

@@ -15,6 +15,8 @@ from tests.field.calls import Call
 #: The counts have the names that they have in a ledger's evidence.
 ACKNOWLEDGED = ("acknowledged", "changes", "deletions")
 LOST = ("lost", "lost_edits", "came_back")
+#: The lost objects whose DELETE got a conflict. A run cannot tell them from deleted ones.
+UNPROVABLE = "unprovable"
 #: The locustfiles put this before each ref.
 _REF = re.compile(r"ref-([a-z0-9]{20})")
 
@@ -44,6 +46,7 @@ class _Object:
     edits: list[Call] = field(default_factory=list)
     #: None after a DELETE that may have taken effect.
     is_deleted: bool | None = False
+    had_delete_conflict: bool = False
     lost_edits: set[int] = field(default_factory=set)
 
     def compare(self, row: dict[str, Any]) -> None:
@@ -74,9 +77,13 @@ class Objects(NamedTuple):
         by_key: dict[str, _Object] = {}
         for call in calls:
             found = re.fullmatch(rf"(GET|POST|PUT|PATCH|DELETE) {self.path}(?:/([^/]+))?", call.name)
-            if not found or call.is_ok is False:
+            if not found:
                 continue
             method, key = found.groups()
+            if method == "DELETE" and call.is_conflict:
+                by_key[key].had_delete_conflict = True
+            if call.is_ok is False:
+                continue
             if method == "GET":  # a later edit or deletion removes the trace of a lost edit from the stored data
                 if call.is_ok and not by_key[key].has_reused_id:
                     by_key[key].compare(members(json.loads(call.reply)))
@@ -96,6 +103,7 @@ class Objects(NamedTuple):
             row = rows.get(entry.id) if by_key[entry.id] is entry else None
             if row is None:
                 counts["lost"] += entry.is_deleted is False
+                counts[UNPROVABLE] += entry.is_deleted is False and entry.had_delete_conflict
             elif entry.is_deleted:
                 counts["came_back"] += 1
             else:
