@@ -72,8 +72,10 @@ def test_the_next_disk_clears_what_a_run_left_that_was_killed_as_a_whole(tmp_pat
     left.mkdir()
     other.mkdir()
     supervisor = Supervisor(left)
-    # The watchdog first: it would clean up.
-    lines = sorted(processes_with(supervisor.mark), key=lambda line: "watchdog.py" not in line)
+    # The disk and the watchdog first: each would begin to clean up when the supervisor ends.
+    daemon = f"{disk_program()} {left} "
+    lines = sorted(processes_with(supervisor.mark), key=lambda line: (daemon not in line, "watchdog.py" not in line))
+    assert daemon in lines[0]
     for line in lines:
         try:
             os.kill(int(line.split()[0]), signal.SIGKILL)
@@ -85,7 +87,7 @@ def test_the_next_disk_clears_what_a_run_left_that_was_killed_as_a_whole(tmp_pat
     disk.mount()
     disk.close()
     assert not is_mounted(left)
-    assert os.listdir(left) == ["file"]
+    wait_until(lambda: os.listdir(left) == ["file"], "the removal of the disk's folder")
     supervisor.close()
 
 
