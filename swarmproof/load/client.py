@@ -287,7 +287,7 @@ class Client(BaseClient):
         if not connection.is_ready and self._is_direct(has_reply=True):
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
         intended_ns = pace.intended()
-        if recording.breaker is not None and recording.refuses():
+        if recording.breaker is not None and recording.refuses(name):
             pace.refused()
             self.last_failure = ConnectFailed(_BREAKER_OPEN)
             return None
@@ -405,7 +405,7 @@ class Client(BaseClient):
         if not connection.is_ready and self._is_direct(has_reply=False):
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
         intended_ns, call_ns = pace.intended(), 0
-        if recording.refuses():
+        if recording.refuses(name):
             pace.refused()
             self.last_failure = ConnectFailed(_BREAKER_OPEN)
             return False

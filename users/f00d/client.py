@@ -85,7 +85,7 @@ class F00DClient(Client):
         fails at once.
         """
         intended_ns = self.pace.intended()
-        if self.recording.refuses():
+        if self.recording.refuses(TOGGLE):
             self.pace.refused()
             return False
         self._first_call_ns = self._call.return_ns = self._attempts_made = 0

@@ -101,7 +101,7 @@ class LoadAccounts(Accounts):
 
     def perform(self, rpc: Rpc) -> None:
         recording = self._recording
-        if recording.breaker is not None and recording.refuses():
+        if recording.breaker is not None and recording.refuses(rpc.method.path):
             rpc.abort(ConnectFailed(_BREAKER_OPEN))
             if rpc.observer is not None:
                 rpc.observer.on_end(rpc)

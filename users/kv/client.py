@@ -261,11 +261,11 @@ class KvClient(BaseClient):
     def _operate(self, request: KvRequest, *, anywhere: bool = False, final: bool = False) -> KvReply | None:
         pace = self.pace
         intended_ns = pace.intended()
-        if self.recording.refuses():
-            pace.refused()
-            return None
         op = request.op
         name = "get stale" if request.stale else op
+        if self.recording.refuses(name):
+            pace.refused()
+            return None
         if op in WRITES:
             self._seq += 1
             request = request._replace(client_id=self.client_id, seq=self._seq)

@@ -76,7 +76,7 @@ class AskingClient(KvClient):
             return self._ask_outside_load(question, node, (model, what, key, value), where)
         pace, recording = self.pace, self._recording_of(model)
         intended_ns = pace.intended()
-        if recording.refuses():
+        if recording.refuses(what):
             pace.refused()
             return None
         log = recorder.events

@@ -17,7 +17,7 @@ from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
-from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import LISTEN, Role
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import DECIDED
@@ -44,7 +44,7 @@ def assess(case: Case) -> Assessment | None:
 def _unused_tolerances(case: Case) -> tuple[Observation, ...]:
     known = {
         *(case.latency.operations() if case.latency else ()),
-        *(case.latency.listeners.names if case.latency else ()),
+        *(case.latency.listeners.operations() if case.latency else ()),
         *(name for target in case.info.targets for name in (target.name, *(one.name for one in target.members))),
         *(one.subject for one in case.observations),
     }
@@ -72,7 +72,9 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     if (in_warm_up := sum(early.values())) > 0 >= outside:
         yield Observation(FAILED_REQUESTS, "", f"{plural(in_warm_up, 'request')} failed in the warm-up", next_step=step)
     listeners = case.latency.listeners
-    failed_apart = {name: listeners.count([FAILED, UNKNOWN], name) for name in sorted(listeners.names - tolerated)}
+    failed_apart = {
+        name: sum(listeners.outcomes(name)[1:3]) for name in listeners.operations() if name not in tolerated
+    }
     if count := sum(failed_apart.values()):
         text = f"{plural(count, 'request')} failed in test_start or test_stop"
         yield Observation(FAILED_REQUESTS, "", text, next_step=_step_for(list(filter(failed_apart.get, failed_apart))))

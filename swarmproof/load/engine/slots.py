@@ -17,6 +17,8 @@ from swarmproof.load.engine.state import Ready, Request
 from swarmproof.load.engine.turns import Turns
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.timing.pace import REFUSED_PAUSE_S
+from swarmproof.records.measurements.refused_calls import UNNAMED
+from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
     from swarmproof.load.engine.connection import EngineConnection
@@ -91,6 +93,7 @@ class Slots:
         for slot in slots:
             caller = object()
             if slot[1] is None and self._breaker.refuses(caller):
+                recorder.latency.record_refused(UNNAMED, monotonic_ns())
                 self._free_after_pause()
             elif self._breaker.tries(caller):
                 request = self._connection.next_request(slot[0])

@@ -12,6 +12,7 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 | refused, lost, timed out             | failure, by reason        | FAILED / UNKNOWN |            |
 | the user's own code raised           | failure, by exception     | FAILED           |            |
 | its user was stopped meanwhile       | nothing                   | CANCELLED        |            |
+| the circuit breaker refused it       | nothing                   | a refused call   |            |
 | a reply that no request waited for   | an error, no request      |                  | yes        |
 """
 
@@ -40,6 +41,7 @@ from swarmproof.load.timing.pace import end_wait
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
@@ -112,13 +114,18 @@ class Recording:
         recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)
         count_request(life_of(getcurrent()), operation, outcome, self.class_name)
 
-    def refuses(self) -> bool:
+    def refuses(self, name: str | None = None) -> bool:
         """Whether the circuit breaker refuses the call that is about to be made; the refusal is counted then.
 
         If not, the call must end in `succeeded`, `failed` or `cancelled`.
         """
         if self.breaker is None or not self.breaker.refuses():
             return False
+        operation, now_ns = UNNAMED if name is None else self.operation(name), monotonic_ns()
+        recorder.latency.record_refused(operation, now_ns)
+        note_loss(getcurrent(), now_ns)
+        if operation and (life := life_of(getcurrent())):
+            life.note_failed_request(operation)
         if log := OBSERVERS.get(getcurrent()):
             method = self.request_type.upper()
             log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)

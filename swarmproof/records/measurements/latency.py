@@ -14,6 +14,7 @@ import json
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -41,12 +42,13 @@ from swarmproof.records.measurements.latency_recorder import (
     LatencyRecorder,
     Second,
     joined,
+    listeners_in,
     recorded_in,
     warm_up,
 )
-from swarmproof.records.measurements.listener_requests import ListenerRequests
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.quick_failures import QuickFailures
+from swarmproof.records.measurements.refused_calls import UNNAMED, RefusedCalls
 from swarmproof.records.measurements.request_names import FLEET_FACTOR, OTHER_MESSAGES, OTHER_NAMES, RequestNames
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.merging.merged_file import MergedLatency
@@ -88,6 +90,9 @@ _ORDINARY_PERCENT = 99
 _USERS_GONE_AFTER_S = 2
 
 _READING = "reading latencies"
+
+#: The entries of a delta that a store and its measured period keep in the same objects.
+_SHARED_WITH_MEASURED = ("evidence", "listeners", "of_listeners")
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,7 +169,12 @@ class LatencyStore:
         #: The series that are not requests. No other method counts them.
         self.metrics = MetricStore()
         #: No other method counts these either.
-        self.listeners = ListenerRequests()
+        self.refused = RefusedCalls()
+
+    @cached_property
+    def listeners(self) -> "LatencyStore":
+        """The requests of `test_start` and `test_stop`. They are not load, so only `with_listeners` counts them."""
+        return LatencyStore(self._clock)
 
     @classmethod
     def load(
@@ -221,8 +231,8 @@ class LatencyStore:
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
         self.evidence.add(delta.get("evidence", {}), shift_s)
         self.metrics.add(delta.get("metrics", {}), shift_s)
-        for name, outcome, count in delta.get("listeners", ()):
-            self.listeners.add(redact(name), outcome, count)
+        if of_listeners := listeners_in(delta):
+            self.listeners.add(of_listeners)
         if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
             limit, protected = delta["names"]
             self._name_limit = RequestNames(FLEET_FACTOR * int(limit), protected)
@@ -242,18 +252,27 @@ class LatencyStore:
                 self._add_row(operation, at_s, row, not without_response)
                 if not span:  # written before there were spans
                     self._samples_ns = joined(self._samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
+        self._add_occasional(delta, shift_s)
+        if self._measured is not None and not delta.get("warm_up"):
+            self._measured._name_limit = self._name_limit  # the same rows in both
+            self.measured().add({key: value for key, value in delta.items() if key not in _SHARED_WITH_MEASURED})
+
+    def _add_occasional(self, delta: Delta, shift_s: int) -> None:
         for name, seconds in delta.get("untimed", {}).items():
             operation = self._row_of(name)
             for second, count in seconds.items():
-                self._untimed_totals[operation] += count
-                self._untimed_pages.add(operation, int(second) + shift_s, ((count, 0, 0, 0), NO_TIMES, NO_TIMES))
+                self._add_untimed(operation, int(second) + shift_s, count)
+        for name, seconds in delta.get("refused", {}).items():
+            for second, count in seconds.items():
+                self.refused.add(self._row_of(name), int(second) + shift_s, int(count))
         for operation, seconds in delta.get("waits", {}).items():
             for second, (response, service) in seconds.items():
                 waits = Histogram.unpack(response), Histogram.unpack(service)
                 self._add_waits(self._row_of(operation), int(second) + shift_s, *waits)
-        if self._measured is not None and not delta.get("warm_up"):
-            self._measured._name_limit = self._name_limit  # the same rows in both
-            self.measured().add({**delta, "evidence": {}, "listeners": ()})
+
+    def _add_untimed(self, operation: str, at_s: int, count: int) -> None:
+        self._untimed_totals[operation] += count
+        self._untimed_pages.add(operation, at_s, ((count, 0, 0, 0), NO_TIMES, NO_TIMES))
 
     def _add_row(self, operation: str, at_s: int, row: Row, shows_usual_times: bool) -> None:
         self._newest_s = max(self._newest_s or at_s, at_s)
@@ -273,6 +292,24 @@ class LatencyStore:
             return self
         self._measured.end_ns, self._measured.evidence = self.end_ns, self.evidence
         return self._measured
+
+    def with_listeners(self, operation: str | None) -> "LatencyStore":
+        """Return a store in which this operation includes the listeners' requests. It may lack all other operations."""
+        if operation is None or operation not in self.listeners._totals:
+            return self
+        both = LatencyStore(self._clock, self.start_ns, self.end_ns)
+        both._samples_ns, both._blur_ns = self._samples_ns, self._blur_ns
+        both.evidence, both.metrics = self.evidence, self.metrics
+        for store in (self, self.listeners):
+            for at_s, rows in store._pages.by_second([operation], None, None):
+                for row in rows:
+                    both._add_row(operation, at_s, row, shows_usual_times=False)
+            for at_s, rows in store._untimed_pages.by_second([operation], None, None):
+                both._add_untimed(operation, at_s, sum(row[0][OK] for row in rows))
+            for name in (operation, UNNAMED) if operation in store._totals else (operation,):
+                for at_s, count in store.refused.by_second(name).items():
+                    both.refused.add(name, at_s, count)
+        return both
 
     def _row_of(self, operation: str) -> str:
         """Each process limits its names, but a fleet's processes may all have different ones."""

@@ -13,12 +13,12 @@ from typing import Any, NamedTuple
 
 import msgpack
 import numpy as np
+from numpy.typing import NDArray
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.bursts import GAP_NS, WAIT_NS, Bursts, Ending, GrowingBurst
-from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, Ints, merge
-from swarmproof.records.measurements.listener_requests import ListenerRequests
+from swarmproof.records.measurements.histogram import NO_TIMES, GrowingHistogram, Histogram, Ints, merge
 from swarmproof.records.storage.appending import Appender
 
 OK = 0
@@ -50,7 +50,8 @@ _TAKEN_WITHIN = 10
 #: stopped; "evidence": see `swarmproof.records.measurements.evidence`; "names": [limit, protected] of `RequestNames`;
 #: "metrics": see `MetricRecorder.take`; "untimed": operation -> second -> how many of its successes had no time;
 #: "bursts": operation -> second -> see `Bursts.pack`.
-#: "listeners": see `ListenerRequests.take`.
+#: "refused": operation -> second -> how many calls a circuit breaker refused; "of_listeners": a delta of the requests
+#: of `test_start` and `test_stop`, for which release 0.4.0 wrote "listeners": [operation, outcome, count].
 #: A master's merged delta has "sums" in place of operations and bursts: [operation, second, whether it is of rows
 #: without failures, outcomes, packed response, packed service, stored bursts]. Its "blur_ns" says how far the seconds
 #: of its workers lie beside its own.
@@ -74,7 +75,20 @@ def requests_in(delta: Delta) -> int:
 
 def recorded_in(delta: Delta) -> int:
     """As `requests_in`, with the requests of listeners."""
-    return requests_in(delta) + sum(int(count) for *_, count in delta.get("listeners", ()))
+    of_listeners = listeners_in(delta)
+    return requests_in(delta) + (requests_in(of_listeners) if of_listeners else 0)
+
+
+def listeners_in(delta: Delta) -> Delta | None:
+    """Return the delta of the listeners' requests. Those of release 0.4.0 get the second in which they were written."""
+    if "listeners" not in delta:
+        return delta.get("of_listeners")
+    counts: dict[str, list[int]] = {}
+    for operation, outcome, count in delta["listeners"]:
+        counts.setdefault(operation, [0] * len(OUTCOMES))[outcome] += int(count)
+    second = delta["clock"][0] // NS_PER_S
+    operations = {operation: {second: [outcomes, NO_TIMES, NO_TIMES]} for operation, outcomes in counts.items()}
+    return {"clock": delta["clock"], "operations": operations}
 
 
 class LatencyRecorder:
@@ -85,19 +99,29 @@ class LatencyRecorder:
         self._span: tuple[int, int] | None = None
         self._waits: dict[str, dict[int, Waits]] = {}
         self._untimed: dict[str, Counter[int]] = {}
+        self._refused: dict[str, Counter[int]] = {}
         #: The one that was recorded last: its operation and its response time.
         self.newest: tuple[str, int] | None = None
         #: When users are told to stop their waiting is over (ns); None while they are not.
         self.stopped_ns: int | None = None
         #: While the listeners of `test_start` or `test_stop` run, requests sent from then on go to `listeners`.
         self.listeners_since_ns: int | None = None
-        self.listeners = ListenerRequests()
+        self._listeners: LatencyRecorder | None = None
+        self._listener_names: set[str] = set()
+
+    @property
+    def listeners(self) -> "LatencyRecorder":
+        """The recorder for the requests of listeners, which are not load."""
+        if self._listeners is None:
+            self._listeners = LatencyRecorder()
+        return self._listeners
 
     def record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int = OK) -> None:
         """One ended operation; times are ``time.monotonic_ns()``."""
         if self.listeners_since_ns is not None and self._is_of_listener(call_ns):
             self.newest = (operation, return_ns - intended_ns)
-            self.listeners.add(operation, OK if outcome == NO_RESPONSE else outcome)
+            self._listener_names.add(operation)
+            self.listeners.record(operation, intended_ns, call_ns, return_ns, outcome)
             return
         seconds = self._seconds.get(operation)
         if seconds is None:
@@ -138,9 +162,8 @@ class LatencyRecorder:
 
     def fail_afterwards(self, operation: str, return_ns: int, now_ns: int) -> None:
         """Correct a success recorded at `return_ns`, perhaps in an earlier delta: it failed now. Its time stays."""
-        if self._is_of_listener(return_ns) and operation in self.listeners.names:
-            self.listeners.add(operation, OK, -1)
-            self.listeners.add(operation, FAILED)
+        if self._is_of_listener(return_ns) and operation in self._listener_names:
+            self.listeners.fail_afterwards(operation, return_ns, now_ns)
             return
         second = self._second(operation, return_ns // NS_PER_S)
         second.outcomes[OK] -= 1
@@ -150,10 +173,17 @@ class LatencyRecorder:
     def record_untimed(self, operation: str, return_ns: int, outcome: int) -> None:
         """One that ended, nobody knows how long after it began."""
         if self._is_of_listener(return_ns):
-            self.record(operation, return_ns, return_ns, return_ns, outcome)
-            self.newest = None
+            self._listener_names.add(operation)
+            self.listeners.record_untimed(operation, return_ns, outcome)
         else:
             self._add_untimed(operation, return_ns, outcome)
+
+    def record_refused(self, operation: str, now_ns: int) -> None:
+        """Count a call that a circuit breaker refused."""
+        if self._is_of_listener(now_ns):
+            self.listeners.record_refused(operation, now_ns)
+        else:
+            self._refused.setdefault(operation, Counter())[now_ns // NS_PER_S] += 1
 
     def _is_of_listener(self, call_ns: int) -> bool:
         return self.listeners_since_ns is not None and call_ns >= self.listeners_since_ns
@@ -180,15 +210,14 @@ class LatencyRecorder:
         self, operation: str, intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
     ) -> Iterator[None]:
         """The same in parts, between which the caller may do something else; recorded at the end, all at once."""
-        of_listeners = 0
-        if self.listeners_since_ns is not None:
-            is_load = call_ns < self.listeners_since_ns
-            of_listeners = int((~is_load if counts is None else counts[~is_load]).sum())
-            intended_ns, call_ns, return_ns = intended_ns[is_load], call_ns[is_load], return_ns[is_load]
-            counts = None if counts is None else counts[is_load]
+        of_listeners = None
+        if self.listeners_since_ns is not None and not (is_load := call_ns < self.listeners_since_ns).all():
+            of_listeners = _selected(~is_load, intended_ns, call_ns, return_ns, counts)
+            intended_ns, call_ns, return_ns, counts = _selected(is_load, intended_ns, call_ns, return_ns, counts)
         found = yield from _seconds_of(intended_ns, call_ns, return_ns, counts)
         if of_listeners:
-            self.listeners.add(operation, OK, of_listeners)
+            self._listener_names.add(operation)
+            self.listeners.record_runs(operation, *of_listeners)
         if not found:
             return
         for number, count, response, service, times in found:
@@ -212,8 +241,10 @@ class LatencyRecorder:
         span, self._span = self._span, None
         self._seconds = {}
         delta: Delta = {"clock": read_clock(), "operations": operations, "span": span, "bursts": bursts}
-        if of_listeners := self.listeners.take():
-            delta["listeners"] = of_listeners
+        delta |= self.take_listeners()
+        if self._refused:
+            delta["refused"] = {operation: dict(seconds) for operation, seconds in self._refused.items()}
+            self._refused = {}
         if self._untimed:
             delta["untimed"] = {operation: dict(seconds) for operation, seconds in self._untimed.items()}
             self._untimed = {}
@@ -225,7 +256,18 @@ class LatencyRecorder:
             self._waits = {}
         return delta
 
+    def take_listeners(self) -> Delta:
+        """As `take`, but return only the entry for the requests of listeners; {} if there are none."""
+        listeners, self._listeners = self._listeners, None
+        return {"of_listeners": listeners.take()} if listeners else {}
+
+    def forget_listeners(self) -> None:
+        """`reset` keeps their requests, because some listeners of `test_start` run before the recording begins."""
+        self._listeners = None
+        self._listener_names.clear()
+
     def reset(self) -> None:
+        self._refused = {}
         self._seconds = {}
         self._span = None
         self._waits = {}
@@ -251,6 +293,12 @@ def warm_up() -> None:
     now_ns = np.array([time.monotonic_ns()])
     scratch.record_runs("", now_ns, now_ns, now_ns, None)
     scratch.take()
+
+
+def _selected(
+    mask: NDArray[np.bool_], intended_ns: Ints, call_ns: Ints, return_ns: Ints, counts: Ints | None
+) -> tuple[Ints, Ints, Ints, Ints | None]:
+    return intended_ns[mask], call_ns[mask], return_ns[mask], None if counts is None else counts[mask]
 
 
 #: A second, how many ended well in it, their response and service times, and the arguments of `Bursts.add_many`.
@@ -288,7 +336,7 @@ class LatencyLog:
 
     def append(self, delta: Delta) -> Extent | None:
         """Return where the delta belongs in the file; None for an empty one, which is not written."""
-        if not (delta["operations"] or "evidence" in delta or "metrics" in delta or "listeners" in delta):
+        if not (delta["operations"] or delta.keys() & {"evidence", "metrics", "of_listeners", "refused"}):
             return None
         self._file.write(data := msgpack.packb(delta))
         self._last = Extent(self._last.end, self._last.end + len(data), zlib.crc32(data, self._last.crc32))

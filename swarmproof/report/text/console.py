@@ -71,8 +71,8 @@ def _writable(text: str, encoding: str) -> str:
 def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: bool = True) -> list[Line]:
     """The tables, the details if they are wanted, and the summary."""
     requests = console_table(contents.latency) + _warm_up_lines(contents)
-    if requests and (names := contents.latency.listeners.names):
-        requests.append(f"not counted: the requests of test_start and test_stop ({name_some(sorted(names), 2)})")
+    if requests and (names := contents.latency.listeners.operations()):
+        requests.append(f"not in the table: the requests of test_start and test_stop ({name_some(names, 2)})")
     lines: list[Line] = []
     for table in filter(None, [metric_lines(contents.latency.metrics) if with_metrics else [], requests]):
         lines += [("bold", table[0]), *(("", text) for text in table[1:]), ("", "")]

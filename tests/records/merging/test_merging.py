@@ -86,11 +86,13 @@ class Fleet:
                 recorder.record(name, sent_ns - int(chance() * 1e6), sent_ns, ended_ns, outcome)
                 if name == NAMES[2] and outcome == OK and chance() < 0.03:
                     recorder.fail_afterwards(name, ended_ns, ended_ns + 10**8)
+            if outcome == FAILED:
+                recorder.record_refused(name, ended_ns)
             evidence.load.classes["User"].count_request(name, outcome)
             self.requests += 1
         if second == self._seconds - 1:
             recorder.cancelled("GET /never", sent_ns - 3 * NS_PER_S, sent_ns - 3 * NS_PER_S, sent_ns)
-            recorder.listeners.add("GET /clean-up", OK)
+            recorder.listeners.record("GET /clean-up", 0, 0, 1000)
             evidence.add_raised(Place(False, "KeyError", "mine.py:3", "User.buy"), "id", sent_ns // NS_PER_S)
             self.requests += 2
         evidence.activity[USERS_QUIET][sent_ns // NS_PER_S] += 1
@@ -135,7 +137,8 @@ def contents_of(store: LatencyStore) -> list[object]:
     return [
         *requests_of(store),
         *requests_of(store.measured()),
-        *(store.span(), store.by_process, store.without_response, store.unanswered(), store.listeners.count([OK])),
+        *(store.span(), store.by_process, store.without_response, store.unanswered(), store.listeners.outcomes()),
+        store.refused.by_second(),
         *(evidence.raised, evidence.activity, evidence.load.classes),
         *(metrics.values("size", [(0, START_S + 9)]).complete.pack(), metrics.get("unused") is None),
     ]

@@ -9,10 +9,15 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_hangs_may_fail
+from swarmproof.judge.checks.performance.limit_names import (
+    find_metric,
+    find_request,
+    is_only_of_listeners,
+    why_hangs_may_fail,
+)
 from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss
+from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss, why_refused_calls_may_miss
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
@@ -51,13 +56,13 @@ class Measured(Protocol):
 def why_unproven(case: Measured, samples: Samples) -> Message | None:
     """Return why a limit is unknown although these samples keep it; None if it passes."""
     unended = why_undecided(case, samples.limit)
-    return Message(unended) if unended else why_values_are_missing(samples)
+    return Message(unended) if unended else why_values_are_missing(samples) or why_refused_calls_may_miss(samples)
 
 
 def why_undecided(case: Measured, limit: Limit) -> str:
     """Return why the waits that had not ended with the load leave a limit on a time unknown; "" if they do not."""
     store = case.latency
-    if store is None or not limit.bounds_waits or limit.phase == BEFORE:
+    if store is None or not limit.bounds_waits or limit.phase == BEFORE or is_only_of_listeners(store, limit.operation):
         return ""
     info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
     long_s = max(limit.value, BLOCKED_AFTER_S)
@@ -163,6 +168,8 @@ def why_weak(samples: Samples, whole: LatencyStore) -> str:
     if limit.metric in RATIOS and limit.is_upper and limit.value == 1 and limit.unit is None:
         return "is missed only by a share of 100%; for one per cent write 1%"
     if limit.is_of_distribution:
+        if samples.request in whole.listeners.operations() and limit.unit is not None:
+            return ""  # a listener can wait for longer than the load lasts
         longest_s = info.values().complete.maximum if info else whole.histogram(samples.request).max_us / 1e6
         why = why_beyond_the_run(limit, whole, longest_s)
         return why and f"could not have been missed: {why}"

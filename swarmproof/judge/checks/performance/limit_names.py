@@ -46,18 +46,44 @@ def find_operation(operations: Sequence[str], wanted: str) -> str | None:
 
 
 def find_request(store: LatencyStore, wanted: str | None) -> str | None:
-    """As `find_operation`, for a name that may be that of a metric or group, which outranks a last word."""
-    return None if not wanted or find_metric(store, wanted) else find_operation(store.operations(), wanted)
+    """As `find_operation`, for a name that may be that of a metric or group, which outranks a last word.
+
+    It may also be a listener's request. If it fits one of the load equally well, it means that one.
+    """
+    if not wanted or find_metric(store, wanted):
+        return None
+    return find_operation(_candidates(store, wanted), wanted)
+
+
+def request_names(store: LatencyStore) -> list[str]:
+    """Return the requests that a limit can name: those of the load, and those of `test_start` and `test_stop`."""
+    return sorted({*store.operations(), *store.listeners.operations()})
+
+
+def _candidates(store: LatencyStore, wanted: str) -> list[str]:
+    names, of_load = request_names(store), store.operations()
+    found = _matching(names, wanted) or _ending_with(names, wanted)
+    return names if set(found).isdisjoint(of_load) else of_load
+
+
+def store_for(store: LatencyStore, wanted: str | None) -> LatencyStore:
+    """Return the store that has all requests of this name, including those of listeners."""
+    return store.with_listeners(find_request(store, wanted))
+
+
+def is_only_of_listeners(store: LatencyStore, wanted: str | None) -> bool:
+    """Whether the name is that of a request which listeners sent, but no user."""
+    return find_request(store, wanted) not in (None, *store.operations())
 
 
 def is_last_word(store: LatencyStore, wanted: str | None) -> bool:
     """Whether the name is no whole name in `store`, but the last word of some request."""
-    return bool(wanted and not find_metric(store, wanted) and _ending_with(store.operations(), wanted))
+    return bool(wanted and not find_metric(store, wanted) and _ending_with(request_names(store), wanted))
 
 
 def name_note(store: LatencyStore, wanted: str | None) -> str:
     """Say in parentheses how a name was read, if it is the last word of a request; else return ""."""
-    found = _ending_with(store.operations(), wanted) if wanted else []
+    found = _ending_with(_candidates(store, wanted), wanted) if wanted else []
     if not found:
         return ""
     if info := find_metric(store, wanted):
@@ -71,7 +97,7 @@ def name_note(store: LatencyStore, wanted: str | None) -> str:
 def remedy_for_unmeasured(store: LatencyStore, wanted: str | None) -> str:
     """Return the next step for a limit without a figure. It names a request that contains an unknown name."""
     is_known = not wanted or find_metric(store, wanted) or find_request(store, wanted)
-    longer = [] if is_known else [name for name in store.operations() if wanted and bare_name(wanted) in name]
+    longer = [] if is_known else [name for name in request_names(store) if wanted and bare_name(wanted) in name]
     return f"write a whole name, such as {{{longer[0]}}}" if longer else "limit a name and a period that the run has"
 
 
@@ -79,9 +105,9 @@ def why_unmatched(store: LatencyStore, wanted: str) -> str:
     """Return why the name refers to no single request, group or metric in `store`; "" if it does."""
     if find_metric(store, wanted) or find_request(store, wanted):
         return ""
-    if ambiguity := why_ambiguous(store.operations(), wanted):
+    if ambiguity := why_ambiguous(request_names(store), wanted):
         return ambiguity.text
-    closest = get_close_matches(wanted, store.operations(), cutoff=0)
+    closest = get_close_matches(wanted, request_names(store), cutoff=0)
     known = f"; the closest names: {', '.join(f'{{{name}}}' for name in closest)}" if closest else ""
     return f"nothing with this name was sent or measured{name_note(store, wanted) or known}"
 
@@ -125,7 +151,7 @@ def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float]
 
 def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> Message | None:
     """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; None if it can."""
-    requests = _matching(store.operations(), wanted)
+    requests = _matching(request_names(store), wanted)
     if requests and info.kind not in BUILT_IN:
         return Message(
             f"{wanted} names both a {info.kind} and the request {requests[0]}",

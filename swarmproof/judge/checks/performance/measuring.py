@@ -5,7 +5,13 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limit_names import find_metric, find_request, why_ambiguous, why_unusable
+from swarmproof.judge.checks.performance.limit_names import (
+    find_metric,
+    find_request,
+    request_names,
+    why_ambiguous,
+    why_unusable,
+)
 from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
 from swarmproof.records.durations import UNITS_S
 from swarmproof.records.measurements import during
@@ -80,9 +86,15 @@ class Samples:
             return 0
         return sum(self.store.sends(None, *stretch) for stretch in self.stretches)
 
+    @property
+    def refused_calls(self) -> int:
+        """The calls of the limit's request, or else of all, that a circuit breaker refused."""
+        return sum(self.store.refused.count(self.request, *stretch) for stretch in self.stretches)
+
     def fail_ratio(self, further: int = 0, *, among_successes: int = 0) -> float | None:
         """Return the share of failures, supposing that `further` calls and some recorded successes had failed too."""
         further += self.total_of(self.refusals) + self.total_of(self.raised) + self.total_of(self.failed_pushes)
+        further += self.refused_calls
         total = sum(self.outcomes) + further - self.untimed
         return min((self.outcomes[1] + further + among_successes) / total, 1.0) if total else None
 
@@ -200,7 +212,7 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
             return Message("a response time is never negative")
         if is_request and limit.metric == "sum":
             return Message("only a Metric has a sum; count gives the number of requests")
-        return why_ambiguous(store.operations(), limit.operation)
+        return None if is_request else why_ambiguous(request_names(store), limit.operation)
     if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
         return why or _why_rate_is_ambiguous(limit, info)
     if info.is_time and limit.unit not in UNITS_S:

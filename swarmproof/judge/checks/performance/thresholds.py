@@ -20,7 +20,7 @@ from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
-from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends
+from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends, why_refused_calls_may_miss
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, plural
@@ -138,7 +138,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         return evaluate_recovery(case, limit, limited_failures(case))
     whole, name = case.latency or LatencyStore(), limit.operation
     # A fault may fall into the warm-up of --reset-stats; a limit on its effect must still see it.
-    store = whole.measured() if limit.phase in (None, BEFORE) else whole
+    store = names.store_for(whole.measured() if limit.phase in (None, BEFORE) else whole, name)
     samples = Samples.of(store, limit, stretches_of(case.faults, limit.phase, _whole(store)), store.span())
     if samples is None and (why := why_inapplicable(store, limit)):
         return Result.unknown(limit, why)
@@ -147,6 +147,8 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     measured = _measure(case.faults, samples) if samples else None
     remarks = "".join(f" ({text})" for text in _remarks(samples, measured)) if samples else _who_measures(whole, limit)
     if samples and (measured is None or limit.holds(measured)) and (why := why_only_sends(samples)):
+        return Result.unknown(limit, why)
+    if samples and measured is None and (why := why_refused_calls_may_miss(samples)):
         return Result.unknown(limit, why)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"
@@ -176,7 +178,7 @@ def _unreported_wait_s(case: "Case", samples: Samples) -> float:
 
 def _measure(faults: Sequence[FaultRecord], samples: Samples) -> float | None:
     whole = _whole(samples.store)
-    if not (samples.info or samples.store.seconds()):
+    if not (samples.info or samples.store.seconds() or samples.store.refused.count()):
         return None
     if samples.limit.phase == DURING:
         return samples.figure_during(periods_of(faults, whole[1]), whole)
@@ -200,6 +202,8 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"leaving out {plural(untimed, 'event')} without a response time"
     if limit.metric == "fail_ratio" and (refused := samples.total_of(samples.refusals)):
         yield f"including {plural(refused, 'failed connection attempt')} after which none succeeded"
+    if limit.metric == "fail_ratio" and (calls := samples.refused_calls):
+        yield f"including {plural(calls, 'call')} that the circuit breaker refused"
     if raised := samples.total_of(samples.raised):
         yield f"including {plural(raised, 'unreported call')} that raised an exception"
     if pushes := samples.total_of(samples.failed_pushes):
@@ -213,10 +217,8 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
 
 
 def _who_measures(store: LatencyStore, limit: Limit) -> str:
-    """Say that the limit names a request of a listener, or a built-in metric that Locust's clients lack."""
+    """Say that the limit names a built-in metric that Locust's clients lack."""
     name = names.bare_name(limit.operation or "")
-    if any(f" {request}".endswith(f" {name}") for request in store.listeners.names):
-        return " (thresholds leave out the requests of test_start and test_stop)"
     is_lacking = store.evidence.heard and (name in ("connect", "tls") or name.startswith("first byte "))
     return " (Locust's own clients do not record it; use swarmproof's FastHttpUser)" if is_lacking else ""
 
@@ -225,6 +227,7 @@ def _whole(store: LatencyStore) -> Stretch:
     seconds, load = store.seconds(), store.span()
     extents = [(math.floor(load.begin_s), math.ceil(load.end_s))]
     extents += [(seconds[0], seconds[-1] + 1)] if seconds else []
+    extents += [(min(refused), max(refused) + 1)] if (refused := store.refused.by_second()) else []
     extents += [store.metrics.extent] if store.metrics.extent else []
     return min(first for first, _ in extents), max(end for _, end in extents)
 

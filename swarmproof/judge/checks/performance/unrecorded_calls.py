@@ -1,9 +1,11 @@
-"""Limits that the recorded requests cannot decide: calls raised without being reported, or nothing awaited a reply."""
+"""Limits that the recorded requests cannot decide: calls raised unreported or were refused, or none awaited a reply."""
 
 from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.evidence import UNREPORTED, CallFailure
+from swarmproof.records.measurements.metrics import GROUP
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.measurements.roles import Role
 
 _REPORT_THEM = "catch the error, and fire the `request` event with the call's name, its time and exception="
@@ -31,6 +33,43 @@ def why_raised_calls_may_miss(samples: Samples) -> Message | None:
             if count and times.above(limit.value * 1e6).total + count > allowed * (times.total + count):
                 return Message(f"{plural(count, 'call')} failed after a wait that was not recorded", _REPORT_THEM)
     return None
+
+
+def why_refused_calls_may_miss(samples: Samples) -> Message | None:
+    """Return why a limit is unknown; None if it holds whatever had become of the calls that a breaker refused."""
+    refused = samples.store.refused
+    if not (refused.count() and samples.limit.is_upper):
+        return None
+    for window in samples.windows():
+        count = sum(refused.count(UNNAMED, *stretch) for stretch in window.stretches) if window.request else 0
+        if samples.limit.metric != "fail_ratio":  # which includes them
+            count += window.refused_calls
+        if count and _could_miss(window, count):
+            return Message(
+                f"it leaves out {plural(count, 'call')} that the circuit breaker refused",
+                "run without --breaker, so that every call is sent and measured",
+            )
+    return None
+
+
+def _could_miss(window: Samples, count: int) -> bool:
+    """Whether so many further calls could miss an upper limit. Any call may be one that a metric depends on."""
+    limit, info = window.limit, window.info
+    if limit.bounds_waits:
+        if info is None:
+            total, slow = window.times.total, window.times.above(limit.value * 1e6).total
+        else:
+            total, slow = window.values.complete.count, window.values.complete.above(limit.value).count
+            count = min(count, window.values.failed) if info.kind == GROUP else count * info.is_time
+        return count > 0 and slow + count > (1 - (limit.percent or 100.0) / 100) * (total + count)
+    if info or limit.is_of_distribution:
+        return False
+    calls = sum(window.outcomes) + count
+    if limit.metric == "fail_ratio":
+        return not limit.holds(window.fail_ratio(count) or 0.0)
+    if limit.metric == "unknown_ratio":
+        return not limit.holds((window.outcomes[2] + count) / (calls - window.untimed))
+    return not limit.holds(calls / window.length_s if limit.metric == "rate" and window.length_s else calls)
 
 
 def why_only_sends(samples: Samples) -> Message | None:

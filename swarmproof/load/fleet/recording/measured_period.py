@@ -3,7 +3,7 @@
     test_start listeners | warm-up | measured period | test_stop listeners
 
 The records of the warm-up are marked but kept, because the correctness checks need them. The listeners' requests are
-not load, and are only counted.
+not load, and count only in limits that name them.
 """
 
 import time
@@ -36,7 +36,7 @@ class MeasuredPeriod:
             self._probe.begin_period()
 
     def _before_test_start(self, **_: Any) -> None:
-        recorder.latency.listeners.clear()
+        recorder.latency.forget_listeners()
         recorder.latency.listeners_since_ns = 0
 
     def _after_test_start(self, **_: Any) -> None:
