@@ -35,7 +35,8 @@ class RemoteProtocolError(ProtocolError):
     `str()` is "reason: detail".
     """
 
-    #: The body of the HTTP response that refused a handshake.
+    #: The status and the body of the HTTP response that refused a handshake.
+    status = 0
     body = b""
 
     def __init__(self, reason: str, detail: str = "") -> None:

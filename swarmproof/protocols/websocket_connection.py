@@ -349,7 +349,7 @@ class Connection:
             kind = AccessDenied if problem.response.status_code in (401, 403) else RemoteProtocolError
             self._fail(HANDSHAKE_REFUSED, code, _refusal(problem.response), kind)
             if self.error is not None:
-                self.error.body = bytes(problem.response.body or b"")
+                self.error.status, self.error.body = problem.response.status_code, bytes(problem.response.body or b"")
         elif isinstance(problem, InvalidHandshake):
             detail = problem.__cause__ if isinstance(problem, InvalidMessage) else problem
             self._fail(BAD_HANDSHAKE, code, str(detail))

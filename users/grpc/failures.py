@@ -37,6 +37,7 @@ class BadStatus(CallFailure, ServerRefused):
         words = servers_words(shown[:1_000], "")
         super().__init__(code, details, f"status {code.name}: {words}" if words else f"status {code.name}")
         self.received, self._block = details, block
+        self.is_overload = code is Code.RESOURCE_EXHAUSTED
 
     @property
     def sent_headers(self) -> list[tuple[str, str]]:

@@ -24,6 +24,7 @@ class BadStatus(RequestFailure, LocustBadStatusCode):
         self.text = text
         self.url = url
         self.code = code
+        self.is_overload = code == HTTPStatus.TOO_MANY_REQUESTS
         # Weak, because the response holds this error: a cycle would keep its body and its connection.
         self._response = None if response is None else ref(response)
 

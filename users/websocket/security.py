@@ -15,6 +15,7 @@ from swarmproof.load.client import Client
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.failures import RequestFailure, ServerRefused
+from swarmproof.protocols.websocket import Closed
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.websocket.echo import (
     TEXT_ID_CHARS,
@@ -41,6 +42,9 @@ class SecuritySession(EchoSession):
     def __init__(self, endpoint: Endpoint, has_ids: bool) -> None:
         super().__init__(endpoint, has_ids)
         self.matches_by_id = False
+
+    def means_overload(self, closed: Closed) -> bool:
+        return closed.reason == RATE_LIMIT or super().means_overload(closed)
 
 
 class WebSocketSecurityClient(WebSocketEchoClient):
@@ -69,7 +73,7 @@ class WebSocketSecurityClient(WebSocketEchoClient):
             if not reason:
                 return self._violation(PAYLOAD, name, b"", as_bytes(reply.payload), "forbidden content was let through")
         if reason and reply.payload != expected:
-            return ServerRefused(reason)
+            return ServerRefused(reason, busy=reason == RATE_LIMIT)
         assert expected is not None
         return super()._check(name, reply, expected)
 

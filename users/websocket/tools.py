@@ -28,6 +28,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.tool_call import (
     MAX_CALL_BYTES,
     MAX_FRAME_BYTES,
+    OVER_CAPACITY,
     TOOL_EXECUTION_ERROR,
     CallResult,
     Refused,
@@ -151,12 +152,13 @@ class WebSocketToolsClient(CallClient):
 
     def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
         if isinstance(answer, (ErrorReply, Reply)):
-            return super()._check_result(name, answer, sent, expect)
+            failure = super()._check_result(name, answer, sent, expect)
+            return _classified(failure) if isinstance(failure, ServerError) else failure
         result = answer.result
         if not isinstance(result, CallResult | Refused):
             return self._malformed(name, answer.fault or RemoteProtocolError(OUT_OF_TURN), answer.text)
         if result.error is not None:
-            return ServerError(result.error.message, result.error.code, result.error.details)
+            return _classified(ServerError(result.error.message, result.error.code, result.error.details))
         outputs = answer.result.outputs
         compared = _text_of(outputs) if expect is str or isinstance(expect, str) else outputs
         return super()._check_result(name, Reply(answer.request_id, compared), sent, expect)
@@ -219,6 +221,11 @@ class WebSocketToolsUser(PushHooks, WebSocketUser):
 def _server_error(error: ToolError) -> ServerError:
     failure = ServerError(error.message, error.code, error.details)
     failure.text = servers_words(error.code)
+    return _classified(failure)
+
+
+def _classified(failure: ServerError) -> ServerError:
+    failure.is_overload = failure.code == OVER_CAPACITY
     return failure
 
 

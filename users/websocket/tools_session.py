@@ -3,6 +3,8 @@
 import contextlib
 from typing import Any, Final, NamedTuple
 
+from websockets.frames import CloseCode
+
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
@@ -72,6 +74,10 @@ class ToolSession(WebSocketSession):
     @property
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
         return self._ws.error or self._refusal
+
+    def means_overload(self, closed: Closed) -> bool:
+        """The protocol uses 1008 for too many connections of one address."""
+        return closed.code == CloseCode.POLICY_VIOLATION or super().means_overload(closed)
 
     def expect(self, request_id: str, *, is_reference: bool = True) -> None:
         """A call goes out. A reference tool's progress and chunks are gathered; those of other tools are pushes."""

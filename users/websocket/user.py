@@ -5,6 +5,8 @@ from collections.abc import Callable, Sequence
 from time import monotonic_ns
 from typing import Any, ClassVar, Final
 
+from websockets.frames import CloseCode
+
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
 from swarmproof.load.connections.session import Session
@@ -120,6 +122,11 @@ class WebSocketSession(Session):
     def note_close(self, closed: Closed) -> None:
         """End the session with the server's close code and reason."""
         self.finished, self.close_code, self.close_reason = self.describe_close(closed), closed.code, closed.reason
+        self.is_overloaded = self.means_overload(closed)
+
+    def means_overload(self, closed: Closed) -> bool:
+        """Whether the server closes because of its rate limit or its capacity."""
+        return closed.code == CloseCode.TRY_AGAIN_LATER
 
     def describe_close(self, closed: Closed) -> str:
         """Return the failure text for the requests that a close interrupts."""
@@ -171,7 +178,9 @@ class WebSocketSession(Session):
 
     def _must_be_open(self) -> None:
         if not self._ws.open:
-            raise ConnectionLost(self.finished or NOT_OPEN)
+            failure = ConnectionLost(self.finished or NOT_OPEN)
+            failure.is_overload = self.is_overloaded
+            raise failure
 
     def opening(self) -> bytes:
         return b"".join(self._ws.data_to_send())

@@ -39,7 +39,7 @@ from swarmproof.judge.outages.periods import (
     narrowed,
     outages_around,
 )
-from swarmproof.judge.outages.reconnects import Omission, ScriptCause
+from swarmproof.judge.outages.reconnects import Omission, ScriptCause, earlier_overload
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.records.measurements.evidence import BROKEN_CALLS
@@ -119,7 +119,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
     _add_raised_calls(impacts, latency)
-    _add_script_causes(impacts, latency, Clients(requests.info.to_json(), ()))
+    _add_script_causes(impacts, requests, Clients(requests.info.to_json(), ()))
 
 
 def windows_of(faults: Iterable[FaultRecord], requests: Requests) -> list[Impact]:
@@ -220,7 +220,8 @@ def _add_raised_calls(impacts: Sequence[Impact], latency: LatencyStore) -> None:
             impact.harmed_until_s[ALL_NAMES] = max(last_s + 1, impact.harmed_until_s.get(ALL_NAMES, 0))
 
 
-def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients: Clients) -> None:
+def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: Clients) -> None:
+    latency = requests.latency
     restarts_s: tuple[float, ...] = ()
     for impact in impacts:
         fault = impact.fault
@@ -233,7 +234,10 @@ def _add_script_causes(impacts: Sequence[Impact], latency: LatencyStore, clients
                 outage.state, outage.script_cause = State.OPEN, ScriptCause(Omission.TIMEOUT, impact.begin_s)
             # One that ended with the fault, give or take the clients' backoff, was not prolonged.
             elif not outage.has_ended or outage.last_s > impact.healed_s + RELAPSE_S:
-                cause = impact.script_cause(latency, name)
+                late = max(impact.healed_s, min(outage.last_s, impact.stop) - impact.bound_s), impact.stop
+                cause = impact.script_cause(latency, name) or earlier_overload(
+                    latency, requests.subjects.get(name, [name]), impacts[0].begin_s, late
+                )
                 if cause and (not outage.has_ended or outage.last_s > cause.since_s + RELAPSE_S):
                     outage.script_cause = cause
                     outage.state = State.OPEN if outage.state is State.FAILS else outage.state

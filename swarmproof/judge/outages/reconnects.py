@@ -1,24 +1,30 @@
-"""Outages that the script may have caused itself: it did not connect again, or did so without its login."""
+"""Outages that the script may have caused itself: it did not connect, log in or call again, or sent too much."""
 
 import math
+from collections import Counter
 from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import LOWER_LOAD, Message
 from swarmproof.judge.outages.periods import Period
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
+from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, SETUP_NOT_REPEATED, SETUP_REMEDY
 
 
 class Omission(Enum):
-    """What a script did not do after it had lost a connection. The values are clauses with the remedy."""
+    """What a script did not do during an outage. The values are clauses with the remedy."""
 
     SETUP = SETUP_REMEDY
     DIAL = Message("the script did not replace its lost connection (catch the error and connect again)")
     TIMEOUT = Message("its users went on waiting for pods that were gone (give the requests a timeout)")
+    CALLS = Message(
+        "the circuit breaker kept the users from trying again", "lower --breaker-reset, or run without --breaker"
+    )
+    PACE = Message("the load exceeded the server's rate limit or capacity, as it had before", LOWER_LOAD)
 
 
 class ScriptCause(NamedTuple):
@@ -38,6 +44,8 @@ def script_cause(
     (begin_s, stop), (healed_s, deadline_s) = seconds, grace
     evidence, row = latency.evidence, name if name in latency.operations() else None
     dials = [dial for dial in latency.rows_in(Role.CONNECT) if not row or dial.startswith(f"{row.partition(' ')[0]} ")]
+    if cause := _open_breaker(latency, row, seconds, grace):
+        return cause
     if row and (is_http(row) or row in dials):
         return None
 
@@ -63,3 +71,45 @@ def script_cause(
     if is_accepting and needs_setup and lacks_setup:
         return ScriptCause(Omission.SETUP, max(begin_s, refused_s))
     return None
+
+
+def _open_breaker(
+    latency: LatencyStore, row: str | None, seconds: tuple[float, int], grace: Period
+) -> ScriptCause | None:
+    """The breaker is no excuse if a call that it let through after the deadline failed too."""
+    (begin_s, stop), (healed_s, deadline_s) = seconds, grace
+    if healed_s >= stop or not any(latency.refused.count(name, int(healed_s), stop) for name in (row, UNNAMED)):
+        return None
+    names = latency.operations() if latency.refused.count(UNNAMED) else latency.refused.operations()
+    failed_s = max(_failures_by_second(latency, names, int(begin_s), stop), default=begin_s)
+    return ScriptCause(Omission.CALLS, max(begin_s, failed_s)) if failed_s < deadline_s else None
+
+
+def earlier_overload(
+    latency: LatencyStore, names: Sequence[str], begin_s: float, late: tuple[float, int]
+) -> ScriptCause | None:
+    """Return the load as the cause if the server refused it before a fault, and in most of the `late` failures.
+
+    A server that calls itself busy only since the fault has not recovered.
+    """
+    (since_s, stop), overloads = late, latency.evidence.overloads
+    if since_s >= stop or not any(at_s < int(begin_s) for seconds in overloads.values() for at_s in seconds):
+        return None
+    return ScriptCause(Omission.PACE, begin_s) if is_overloaded(latency, names, int(since_s), stop) else None
+
+
+def is_overloaded(latency: LatencyStore, names: Sequence[str], start_s: int, stop: int) -> bool:
+    """Whether the server put more of these failures down to its rate limit or capacity than it left unexplained.
+
+    Not all of them need to be: a server that closes a connection as overloaded can reset it before that is read.
+    """
+    overloads = sum(count for at_s, count in latency.evidence.overloads_of(names).items() if start_s <= at_s < stop)
+    return overloads > 0 and overloads > _failures_by_second(latency, names, start_s, stop).total() - overloads
+
+
+def _failures_by_second(latency: LatencyStore, names: Sequence[str], start_s: int, stop: int) -> Counter[int]:
+    found = Counter[int]()
+    for name in names:
+        for at_s, _, outcomes in latency.counts_by_second(name, start_s, stop):
+            found[at_s] += outcomes[FAILED] + outcomes[UNKNOWN]
+    return +found

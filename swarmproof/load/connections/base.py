@@ -478,6 +478,7 @@ class BaseConnection:
             return
         if announced := self.router.announced_failure(has_answered=bool(self._answered_call_ns)):
             failure, oldest = announced, None
+        failure.is_overload |= self.session.is_overloaded
         if self.failover is not None and not self.session.is_leaving:
             self.leave_node()
         pending, self._pending = self._pending, {}

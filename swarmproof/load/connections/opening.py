@@ -8,6 +8,7 @@ import errno
 import itertools
 import ssl
 from collections.abc import Callable
+from http import HTTPStatus
 from random import random
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -85,8 +86,18 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
             said = session.output()  # a protocol upon the protocol may have a greeting of its own
             if said:
                 sock.sendall(tls.send(said) if tls is not None else said)
+    except ConnectFailed as failure:
+        failure.is_overload = session.is_overloaded or _refuses_as_overload(session)
+        raise
     except OSError as error:
         raise ConnectFailed(f"opening handshake failed: {loss(error)}") from None
+
+
+def _refuses_as_overload(session: Session) -> bool:
+    """A 503 alone does not say so, because a proxy also sends it when its server is down."""
+    if (error := session.error) is None:
+        return False
+    return error.status == HTTPStatus.TOO_MANY_REQUESTS or error.body.strip() == session.turned_away.encode()
 
 
 def _handshake_failure(error: RemoteProtocolError | None, opening: bytes) -> ConnectFailed:

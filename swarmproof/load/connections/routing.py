@@ -81,8 +81,10 @@ class Router:
         """Return the server's notice as a failure. It is a refusal only if the session has had no reply."""
         if self._notice is None:
             return None
-        is_refusal = self._notice == self._strays.session.turned_away and not has_answered
-        return ServerRefused(self._notice) if is_refusal else ConnectionLost(self._notice)
+        is_full = self._notice == self._strays.session.turned_away
+        failure = ServerRefused(self._notice) if is_full and not has_answered else ConnectionLost(self._notice)
+        failure.is_overload = is_full
+        return failure
 
     def close(self) -> ServerError | None:
         """Return the first error without an id that may concern a waiting request. Surplus ones become pushes."""

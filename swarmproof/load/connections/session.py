@@ -76,6 +76,8 @@ class Session:
     #: From the server's close frame, if the protocol has one.
     close_code: int | None = None
     close_reason: str = ""
+    #: The server has ended the connection because of its rate limit or its capacity.
+    is_overloaded: bool = False
     #: Called once, when the connection has ended.
     on_end: "Callable[[Session], None] | None" = None
 

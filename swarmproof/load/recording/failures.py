@@ -32,6 +32,9 @@ _MAX_MESSAGE_CHARS: Final = 1_000
 class RequestFailure(DescribedFailure):
     """A request that did not succeed. `str()` is stable text of low cardinality."""
 
+    #: The server said that its rate limit or its capacity was exceeded, as with HTTP 429.
+    is_overload = False
+
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self.text = text
@@ -90,7 +93,7 @@ class SetupFailed(ConnectFailed):
 
     def __init__(self, cause: RequestFailure, step: str) -> None:
         super().__init__(f"{step} failed: {cause}")
-        self.cause = cause
+        self.cause, self.is_overload = cause, cause.is_overload
 
 
 class WrongNode(RequestFailure):
@@ -105,7 +108,7 @@ class ServerRefused(RequestFailure):
 
     def __init__(self, text: str, *, busy: bool = False) -> None:
         super().__init__(text)
-        self.busy = busy
+        self.busy = self.is_overload = busy
 
 
 class ServerError(ServerRefused):

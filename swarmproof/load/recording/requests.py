@@ -245,6 +245,8 @@ class Recording:
         elif self.breaker is not None:
             self.breaker.failed(failure.text, caller)
         self._note_failure(failure)
+        if failure.is_overload:
+            recorder.evidence.note_overload(self.operation(name), return_ns)
         outcome = UNKNOWN if unknown else FAILED
         if self.node and call_ns and not isinstance(failure, ConnectFailed):
             self._count_for_node(outcome)

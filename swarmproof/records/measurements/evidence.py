@@ -10,6 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import Enum
+from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
@@ -207,6 +208,8 @@ class Evidence:
         self.last_writes: dict[str, int] = {}
         #: Operation -> how many of its failures had a 4xx status.
         self.client_errors: Counter[str] = Counter()
+        #: Operation -> by monotonic second, the failures that the server put down to its rate limit or capacity.
+        self.overloads: defaultdict[str, Counter[int]] = defaultdict(Counter)
         #: Operation -> how many of its failures had a 2xx status, as after `response.failure()`.
         self.rejected_replies: Counter[str] = Counter()
         #: Operation -> how many of its successes were redirects to an unrelated page; and the first such paths.
@@ -341,6 +344,14 @@ class Evidence:
         """A request has failed with this HTTP status, if it has one."""
         if isinstance(status, int) and status // 100 in (2, 4):
             _count_bounded(self.client_errors if status >= 400 else self.rejected_replies, {operation: 1})
+            if status == HTTPStatus.TOO_MANY_REQUESTS:
+                self.note_overload(operation, time.monotonic_ns())
+
+    def note_overload(self, operation: str, at_ns: int) -> None:
+        self.overloads[operation][at_ns // NS_PER_S] += 1
+
+    def overloads_of(self, operations: Iterable[str]) -> Counter[int]:
+        return sum((self.overloads[name] for name in operations if name in self.overloads), Counter())
 
     def count_diversion(self, operation: str, path: str = "") -> None:
         _count_bounded(self.diverted, {operation: 1})
@@ -378,6 +389,9 @@ class Evidence:
         for place, raised in self.raised.items():
             for failure, seconds in raised.calls.items():
                 taken.setdefault("raised_calls", []).append([*place, failure.value, dict(seconds)])
+        if self.overloads:
+            taken["overloads"] = {name: dict(seconds) for name, seconds in self.overloads.items()}
+            self.overloads.clear()
         if self.sends:
             taken["sends"] = {name: dict(seconds) for name, seconds in self.sends.items()}
             self.one_way.update(self.sends)
@@ -451,6 +465,9 @@ class Evidence:
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         for operation, seconds in taken.get("sends", {}).items():
             self.add_sends(redact(str(operation)), seconds, shift_s)
+        for operation, seconds in taken.get("overloads", {}).items():
+            counted = self.overloads[redact(str(operation))]
+            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         for kind, subject, text, seconds in taken.get("observed", ()):
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})

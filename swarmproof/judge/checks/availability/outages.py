@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
-from swarmproof.core.message import SEE_EXAMPLES, Message
+from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.reconnections import reconnections
@@ -28,7 +28,7 @@ from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outag
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.message_ages import names_with_ages
 from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
-from swarmproof.judge.outages.reconnects import Omission, ScriptCause, script_cause
+from swarmproof.judge.outages.reconnects import Omission, ScriptCause, is_overloaded, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.verdict import plural
@@ -88,6 +88,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         if cause.omission is Omission.TIMEOUT:
             text = "hung in requests sent before the new pods were ready, and did not try those in time"
             return Message(text, f"give the requests {timeout}")
+        if cause.omission in (Omission.CALLS, Omission.PACE):
+            return cause.omission.value.with_prefix("is not known to have recovered: ")
         text = f"did not recover in time, but {cause.omission.value.text}"
         return Message(text, "let the script connect and log in again after a lost connection", details=text)
     if outage.may_be_idle:
@@ -109,6 +111,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         step = "see in the server's log why it still fails"
         if _are_rejected(case, names, impact):
             step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
+        if _is_overloaded(case, names, impact.deadline_s, impact.stop):
+            step = f"the server calls itself overloaded since the fault; if it is right, {LOWER_LOAD}"
         if all(other.stuck_since_s is not None for other in alike):
             seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
             step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
@@ -175,7 +179,10 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
     for incident in incidents:
         name, text, kind = incident.name, _describe(incident), OUTAGE if incident.has_ended else OPEN_OUTAGE
         message = Message(text)
-        if incident.is_doubtful:
+        cause = _script_cause(case, incident)
+        if cause and cause.omission is Omission.CALLS:
+            kind, message = OPEN_OUTAGE, cause.omission.value.with_prefix(f"{in_words(name)} had worked, but then ")
+        elif incident.is_doubtful:
             kind = OPEN_OUTAGE if incident.was_tried and not incident.has_ended else SILENCE
             if incident.symptom == FAILED:
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
@@ -185,7 +192,12 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
                 message = Message(text, _REPORT_FAILURES, details=text)
         elif incident.symptom == IDLE:
             message = Message(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
-        elif cause := _script_cause(case, incident):
+        elif _ends_in_overload(case, incident):
+            message = Message(
+                f"{in_words(name)} had worked, and then exceeded the server's rate limit or capacity",
+                f"{LOWER_LOAD}; if the overload is intended, add --tolerate overload",
+            )
+        elif cause:
             message = Message(f"{text}, but {cause.omission.value.text}")
         elif not incident.has_ended and _was_only_rejected(case, incident):
             message = Message(
@@ -217,6 +229,22 @@ def _describe(incident: Incident) -> str:
     return f"{name} had worked, then {incident.symptom}, and had not recovered when the load ended"
 
 
+def _ends_in_overload(case: Case, incident: Incident) -> bool:
+    """Whether an outage that began before any fault still consists of refusals at a rate limit or at capacity."""
+    if incident.has_ended or any(impact.begin_s <= incident.first_s for impact in case.impacts):
+        return False
+    until_s = min(incident.end_s, case.outages.requests.end_s)
+    return _is_overloaded(case, [incident.name], max(incident.begin_s, until_s - case.recovery_bound_s), until_s)
+
+
+def _is_overloaded(case: Case, subjects: Sequence[str], from_s: float, until_s: float) -> bool:
+    return is_overloaded(case.outages.requests.latency, _names_of(case, subjects), int(from_s), int(until_s) + 1)
+
+
+def _names_of(case: Case, subjects: Sequence[str]) -> list[str]:
+    return [name for subject in subjects for name in case.outages.requests.subjects.get(subject, [subject])]
+
+
 def _was_only_rejected(case: Case, incident: Incident) -> bool:
     """Whether, before any fault, the server blamed the client for every failure. Only the user knows who is right."""
     if incident.symptom != FAILED or any(impact.begin_s <= incident.first_s for impact in case.impacts):
@@ -226,8 +254,7 @@ def _was_only_rejected(case: Case, incident: Incident) -> bool:
 
 def _are_rejected(case: Case, subjects: Sequence[str], impact: Impact | None = None) -> bool:
     """Whether these have had as many 4xx statuses as failures; with `impact`, as failures after its deadline."""
-    latency, members = case.outages.requests.latency, case.outages.requests.subjects
-    names = [name for subject in subjects for name in members.get(subject, [subject])]
+    latency, names = case.outages.requests.latency, _names_of(case, subjects)
     since_s = int(impact.deadline_s) if impact else None
     failed = sum(sum(latency.outcomes(name, since_s)[1:3]) + latency.without_response[name] for name in names)
     # Statuses are counted without their times, so any failure before the fault may be one of them.

@@ -1,0 +1,42 @@
+"""A rate limit or an open circuit breaker is not a server's failure to recover. The load lasts 25 s."""
+
+import pytest
+
+from swarmproof.judge.judging import verdict_of
+from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.records.measurements.latency import FAILED
+from tests.judge.outages.test_reconnects import CALL, Session
+
+
+def answer(load):
+    verdict = verdict_of(load.case())
+    return verdict.verdict, verdict.decision.problems[0].next_step
+
+
+@pytest.mark.parametrize(
+    ("faults", "overloaded", "verdict"),
+    [
+        ((), range(5, 25), UNKNOWN),
+        ((), (), INVALID),
+        ((), range(5, 10), INVALID),  # and then it died
+        (((5, 8),), [3, *range(8, 25)], UNKNOWN),
+        (((5, 8),), range(8, 25), INVALID),  # it bore this load before
+        (((5, 8),), [3], INVALID),
+    ],
+)
+def test_failures_until_the_end(faults, overloaded, verdict):
+    load = Session(faults=faults).at(CALL, range(5), count=100).at(CALL, [3, *range(5, 25)], FAILED)
+    for at_s in [*overloaded] * 10:
+        load.evidence.note_overload(CALL, load.ns(at_s + 0.001))
+    found, next_step = answer(load)
+    assert (found, "--rate" in next_step) == (verdict, 24 in overloaded)
+
+
+@pytest.mark.parametrize("faults", [(), ((5, 8),)])
+@pytest.mark.parametrize(("trials", "verdict"), [([5], UNKNOWN), (range(5, 25), INVALID)])
+def test_behind_a_breaker_only_failed_trials_convict(faults, trials, verdict):
+    load = Session(faults=faults).at(CALL, [tick / 10 for tick in range(50)]).at(CALL, trials, FAILED)
+    for at_s in range(5, 25):
+        load.recorder.record_refused(CALL, load.ns(at_s))
+    found, next_step = answer(load)
+    assert (found, "--breaker-reset" in next_step) == (verdict, verdict == UNKNOWN)
