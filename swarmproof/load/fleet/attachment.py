@@ -39,6 +39,7 @@ from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_traceba
 from swarmproof.load.fleet.startup.idle_options import refuse_idle_options
 from swarmproof.load.locust_adapter.default_options import remember_default_options
 from swarmproof.load.locust_adapter.html_report import extend_html_report
+from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
@@ -86,6 +87,7 @@ def _on_init(environment: Any, **_: Any) -> None:
     is_worker = isinstance(environment.runner, WorkerRunner)
     if own_option(environment.parsed_options, "details"):
         ask_for_details()
+    report_unreadable_bodies()
     repeated_tracebacks.watch(environment, is_worker=is_worker)
     extension = Worker(environment) if is_worker else Commander(environment)
     environment.swarmproof = extension

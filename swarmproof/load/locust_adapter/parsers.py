@@ -33,6 +33,12 @@ def merge_options(parser: Any, source: Any) -> None:
     parser._add_container_actions(source)
 
 
+def remove_option(parser: Any, flag: str) -> None:
+    """Remove an option that has only this flag, if the parser has it."""
+    if action := parser._option_string_actions.pop(flag, None):
+        action.container._remove_action(action)
+
+
 def after_parser_listeners(listener: Callable[[Any], None]) -> None:
     """Call `listener` with each parser after all listeners of `init_command_line_parser`, even those added later."""
     from locust import events

@@ -11,6 +11,7 @@ from typing import Any
 from locust import events
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.web.host_check import remove_host_check, remove_host_option
 from swarmproof.load.own_options import add_own_options
 from swarmproof.load.web_guard import forms, origins
 
@@ -18,6 +19,7 @@ from swarmproof.load.web_guard import forms, origins
 @functools.cache
 def guard_web_ui() -> None:
     """Call it before Locust parses its options. Locust starts its web server only after `init`."""
+    remove_host_option()
     add_own_options(origins.add_options)
     prepend_listener(events.init, _on_init)
 
@@ -26,4 +28,5 @@ def _on_init(environment: Any, **_: Any) -> None:
     if web_ui := environment.web_ui:
         # Around the whole application, so that it covers static files, errors and routes that are added later.
         web_ui.app.wsgi_app = origins.guarded(web_ui.app.wsgi_app, environment.parsed_options)
+        remove_host_check(web_ui)
         forms.restrict(web_ui)

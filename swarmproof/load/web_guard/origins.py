@@ -8,6 +8,7 @@ origin; only `Host` shows that. Programs send none of the first three headers.
 import ipaddress
 import json
 import logging
+import os
 import re
 import socket
 from collections.abc import Callable, Iterable
@@ -17,11 +18,14 @@ from urllib.parse import urlsplit
 from markupsafe import escape
 from werkzeug.wrappers import Request, Response
 
+from swarmproof.load.locust_adapter.web.host_check import LOCUST_VARIABLE, OPTION
 from swarmproof.load.own_options import own_option
 
 logger = logging.getLogger(__name__)
 
-OPTION: Final = "--web-allowed-hosts"
+_VARIABLE: Final = "SWARMPROOF_WEB_ALLOWED_HOSTS"
+#: As in Locust, it allows every name in `Host`. Pages of other origins are still refused.
+_ANY_NAME: Final = "*"
 
 Application = Callable[[dict[str, Any], Any], Iterable[bytes]]
 
@@ -59,12 +63,18 @@ class _Address(NamedTuple):
 def add_options(parser: Any) -> None:
     parser.add_argument(
         OPTION,
+        type=_split_names,
         default="",
         metavar="NAMES",
         help="additional host names for the web UI and the metrics ports, separated by commas",
-        env_var="SWARMPROOF_WEB_ALLOWED_HOSTS",
+        env_var=next(filter(os.environ.get, (_VARIABLE, LOCUST_VARIABLE)), _VARIABLE),
         include_in_web_ui=False,
     )
+
+
+def _split_names(text: str) -> list[str]:
+    """Locust passes the option to its web UI, which expects a list."""
+    return [name for part in text.split(",") if (name := part.strip())]
 
 
 def problem(request: Request, options: Any) -> str:
@@ -170,11 +180,13 @@ def _is_known(name: str, options: Any) -> bool:
     machine = socket.gethostname().lower()
     names = {"localhost", machine, machine.split(".")[0], _Address.parse(getattr(options, "web_host", "") or "").name}
     names |= {address.name for address in _allowed(options)}
-    return name in names - {""} or name.endswith(".localhost") or _ip_address(name) is not None
+    is_listed = bool(name) and (name in names or _ANY_NAME in names)
+    return is_listed or name.endswith(".localhost") or _ip_address(name) is not None
 
 
 def _allowed(options: Any) -> list[_Address]:
-    return [_Address.parse(text.strip()) for text in (own_option(options, "web_allowed_hosts") or "").split(",")]
+    names = own_option(options, "web_allowed_hosts") or ""  # a script may have assigned text
+    return [_Address.parse(name) for name in (_split_names(names) if isinstance(names, str) else names)]
 
 
 def _ip_address(name: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -12,7 +12,7 @@ import requests
 import urllib3
 
 #: The first and last minor release with which tests/load/locust_adapter/fast_requests has passed.
-TESTED: Final = {locust: ((2, 47), (2, 48)), requests: ((2, 33), (2, 34)), urllib3: ((2, 6), (2, 8))}
+TESTED: Final = {locust: ((2, 47), (2, 49)), requests: ((2, 33), (2, 34)), urllib3: ((2, 6), (2, 8))}
 
 SESSION_METHODS: Final = ("prepare_request", "merge_environment_settings", "send", "get_redirect_target")
 ADAPTER_METHODS: Final = (

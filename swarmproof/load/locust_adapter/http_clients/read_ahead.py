@@ -115,7 +115,9 @@ def _pieces_of_geventhttpclient(body: Any) -> Iterator[bytes]:
             continue
         data = b"" if body._sock is None else body._sock.recv(_PIECE_BYTES)
         body.feed(data)
-        if not data and not body.message_complete:
+        if body.message_complete:
+            body.release()  # since version 2.7, `feed` does not return the connection to its pool
+        elif not data:
             raise HTTPConnectionClosed("connection closed before the end of the body")
 
 

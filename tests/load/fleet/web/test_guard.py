@@ -11,10 +11,12 @@ from typing import Any
 import pytest
 import requests
 from hypothesis import given, strategies
+from locust import argument_parser
 from werkzeug.test import EnvironBuilder
 from werkzeug.wrappers import Request
 
 from swarmproof import locustfiles
+from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.load.web_guard.origins import metrics_problem, problem
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.load.fleet.web.guarded_ui import LOCUST, RUN, SCENARIO, Ui, guarded_ui, listens
@@ -211,6 +213,40 @@ def test_a_refused_host_name_comes_with_the_option_that_allows_it(ui: Ui, metric
         assert (refused.status_code, allowed.status_code) == (403, 200)
         assert "--web-allowed-hosts other.example" in refused.json()["message"]
     assert problem(request_of("GET a;b.example /", {}), OPTIONS).endswith("--web-allowed-hosts NAME")
+
+
+def test_locusts_check_does_not_refuse_what_the_guard_accepts(ui: Ui) -> None:
+    cases = (
+        ({"Host": "master:8089"}, 200),
+        ({"Host": "load.example", "Origin": "https://load.example"}, 200),
+        ({"Origin": "https://load.example"}, 200),  # a proxy that changes Host
+        ({"Host": "other.example", "Origin": "http://other.example"}, 403),
+    )
+    for headers, status in cases:
+        assert ui.send("POST", "/stats/reset", headers=headers).status_code == status, headers
+
+
+def test_a_star_allows_any_host_but_no_other_origin() -> None:
+    options = SimpleNamespace(web_allowed_hosts=["*"])
+    assert not problem(request_of("POST any.example /stop", {"Origin": "http://any.example"}), options)
+    assert problem(request_of("POST any.example /stop", {"Origin": "http://other.example"}), options)
+
+
+@pytest.mark.parametrize("source", ["SWARMPROOF_WEB_ALLOWED_HOSTS", "LOCUST_WEB_ALLOWED_HOSTS", "locust.conf"])
+def test_allowed_hosts_come_from_each_source(source: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    guard_web_ui()
+    monkeypatch.chdir(tmp_path)
+    if source.isupper():
+        monkeypatch.setenv(source, "a.example, b.example:81")
+    else:
+        Path(source).write_text("web-allowed-hosts = a.example, b.example:81")
+    parser = argument_parser.get_parser()
+    options = parser.parse_args([])
+    origins = ("http://a.example", "http://b.example:81", "http://b.example")
+    refused = [bool(problem(request_of("POST localhost /stop", {"Origin": origin}), options)) for origin in origins]
+    assert refused == [False, False, True]
+    assert parser.format_help().count("web-allowed-hosts") == 1
+    assert "web_allowed_hosts" not in argument_parser.default_args_dict(), "workers would not get it"
 
 
 def test_a_refused_start_changes_nothing_and_is_a_400_except_for_the_form(ui: Ui, tmp_path: Path) -> None:

@@ -25,6 +25,8 @@ class Difference(NamedTuple):
     settings: dict[str, Any] | None = None
     #: What newer versions of Locust or geventhttpclient do, where that has changed.
     newer_locust: list[Any] | None = None
+    #: What versions between the oldest and the newest do, where it has changed twice.
+    between: list[Any] | None = None
 
 
 ROWS = {
@@ -56,7 +58,9 @@ ROWS = {
         [0, 1],
     ),
     "an unknown argument": Difference("c.get('/', page=3); see(seen[0].target)", ["/?page=3"], ["TypeError"]),
-    "empty `params=` after a query": Difference("c.get('/?a', params={}); see(seen[0].target)", ["/?a&"], ["/?a"]),
+    "empty `params=` after a query": Difference(
+        "c.get('/?a', params={}); see(seen[0].target)", ["/?a&"], ["/?a"], newer_locust=["/?a"]
+    ),
     "a list or `None` in a form": Difference(
         "c.post('/', data={'a': [1, 2], 'b': None}); see(seen[0].body)",
         [b"a=%5B1%2C+2%5D&b=None"],
@@ -72,7 +76,8 @@ ROWS = {
         "c.get('/', headers={'a': None, 'b': b'x'}); see(*map(seen[0].headers.get, 'ab'))",
         [["None"], ["b'x'"]],
         [None, ["x"]],
-        newer_locust=["TypeError"],
+        newer_locust=[None, ["x"]],
+        between=["TypeError"],
     ),
     "the script's `Content-Length`": Difference(
         "c.get('/', headers={'Content-Length': '0'}); see('content-length' in seen[0].headers)", [True], [False]
@@ -91,6 +96,7 @@ ROWS = {
         "see(other.seen[0].headers['host'] == ['shop.test'], 'transfer-encoding' in other.seen[0].headers)",
         [True, True],
         [False, False],
+        newer_locust=[True, False],
     ),
     "a `Location` in UTF-8": Difference(
         "other.locations['cafe'] = '/café?q=é'; c.get(other.url + '/status-302/to-cafe'); see(other.seen[1].target)",
@@ -107,6 +113,7 @@ ROWS = {
         "see(c.get('/', params='a').url.removeprefix(url), events[0]['url'].removeprefix(url))",
         ["/", "/"],
         ["/?a", "/?a"],
+        newer_locust=["/?a", "/"],
     ),
     "`response.request`": Difference(
         "sent = c.post('/', 'x').request; see(sent.body, 'content-length' in sent.headers, hasattr(sent, 'get_host'))",
@@ -134,7 +141,7 @@ ROWS = {
         "see(c.get('/').read(1), c.get('/status-500', stream=True).read(1))", [b"", b""], [b"{", b"{"]
     ),
     "`readline()` at a last line without an end": Difference(
-        "see(c.get('/', stream=True).readline()[:1])", [b""], [b"{"]
+        "see(c.get('/', stream=True).readline()[:1])", [b""], [b"{"], newer_locust=[b"{"]
     ),
     "`iter_content(n)` of a stream": Difference(
         "see(len(next(c.get('/body-large/framing-halves', stream=True).iter_content(90_000))) == 90_000)",
@@ -148,14 +155,17 @@ ROWS = {
         [1],
     ),
     "a compressed stream": Difference("see(c.get('/coding-gzip', stream=True).read(1))", [b"\x1f"], [b"{"]),
-    "zstd": Difference("see(c.get('/coding-zstd').json()['name'])", ["ValueError"], ["Zoë"]),
+    "zstd": Difference(
+        "see(c.get('/coding-zstd').json()['name'])", ["ValueError"], ["Zoë"], newer_locust=["JSONDecodeError"]
+    ),
     "an unknown `Content-Encoding`": Difference(
-        "see(attempt(lambda: c.get('/coding-unknown', stream=True).content), c.get('/coding-unknown').status_code)",
+        "see(attempt(lambda: c.get('/coding-unknown', stream=True).content[0]), c.get('/coding-unknown').status_code)",
         ["ValueError"],
         ["Undecodable", 0],
+        newer_locust=[ord("{"), 200],
     ),
     "an error page that is not UTF-8": Difference(
-        "see(c.get('/status-500/body-latin').status_code)", ["UnicodeDecodeError"], [500]
+        "see(c.get('/status-500/body-latin').status_code)", ["UnicodeDecodeError"], [500], newer_locust=[500]
     ),
     "nested `rename_request`": Difference(
         "with c.rename_request('outer'):\n with c.rename_request('inner'): pass\n see(c.request_name)",
@@ -200,7 +210,8 @@ def test_the_classes_differ_as_documented(row: str) -> None:
             with script_names(base, server, difference.settings or {}) as names:
                 names.update(other=other, closed=f"http://127.0.0.1:{closed.getsockname()[1]}/")
                 found.append(run(difference.script, names))
-    assert found in ([difference.locust, difference.ours], [difference.newer_locust, difference.ours])
+    assert found[0] in (difference.locust, difference.between, difference.newer_locust)
+    assert found[1] == difference.ours
     assert difference.locust != difference.ours
 
 
