@@ -10,6 +10,7 @@ import numpy as np
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.core.yielding import yielding_to
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.liveness import open_ledgers
 from swarmproof.judge.outages import costs, detection, figures, impact, periods, request_timeline, symptoms
@@ -216,11 +217,12 @@ def impacts_of(
     incidents: Sequence[periods.Incident] | None = None,
 ) -> list[detection.Impact]:
     """Return the impact of each fault that took effect, in the order of time. `facts` is run.json."""
-    requests = Requests(latency, RunInfo.from_json(facts), end_s, pause)
-    if incidents is None:
-        return impact.Outages(requests, faults, exact).impacts
-    if impacts := impact.windows_of(faults, requests):
-        impact.add_outages(impacts, requests, list(incidents), exact)
+    with yielding_to(pause):
+        requests = Requests(latency, RunInfo.from_json(facts), end_s)
+        if incidents is None:
+            return impact.Outages(requests, faults, exact).impacts
+        if impacts := impact.windows_of(faults, requests):
+            impact.add_outages(impacts, requests, list(incidents), exact)
     return impacts
 
 

@@ -2,12 +2,13 @@
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.core.yielding import give_way, interruptible
 from swarmproof.judge.outages import old_seconds
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
@@ -16,8 +17,6 @@ from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS, TOUCHING_S, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 
-#: Called before each name is read, so that a process with other work can yield.
-Pause = Callable[[], None]
 #: Successes: the first and the last time, and a count that is negative if they were withdrawn.
 _Bursts = list[tuple[float, float, float]]
 
@@ -80,6 +79,7 @@ class Successes:
 
     def after(self, at_s: float, nth: int = 1) -> float:
         """Return the time of the `nth` success from a moment on; infinity without one."""
+        give_way()
         place = bisect_left(self.lasts, at_s)
         if place == len(self.lasts):
             return math.inf
@@ -113,7 +113,7 @@ def _coalesced(bursts: _Bursts) -> _Bursts:
     """Join the bursts that overlap or nearly touch, within each second."""
     found: _Bursts = []
     begin_s, end_s, total = -1.0, -math.inf, 0.0
-    for first_s, last_s, count in sorted(bursts):
+    for first_s, last_s, count in interruptible(sorted(bursts)):
         if last_s > end_s:
             if first_s > end_s + TOUCHING_S or int(first_s) > begin_s:
                 found.append((begin_s, end_s, total))
@@ -142,12 +142,11 @@ class Availability(Timeline):
         faults_s: Sequence[float] = (),
         cutoff_s: float = math.inf,
         history: UserHistory | None = None,
-        pause: Pause = lambda: None,
     ) -> None:
         super().__init__(latency, names, end_s=end_s)
         #: By how much every time can be wrong.
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
-        successes, others = self._read(names, history, pause)
+        successes, others = self._read(names, history)
         if cutoff_s < math.inf:
             successes = [burst for burst in successes if burst[0] <= cutoff_s]
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
@@ -162,18 +161,30 @@ class Availability(Timeline):
         #: A success this soon after the begin of a trouble was already on its way.
         self.in_flight_s = max(GAP_S, self.usual_s)
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
-        others = [burst for burst in others if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)]
+        others = [
+            burst
+            for burst in interruptible(others)
+            if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)
+        ]
         if cutoff_s < math.inf:
             others = list(self._cut_off(others, cutoff_s, stalled_s))
         if faults_s:
-            slow = sorted((burst.first_ended_s, _took_s(burst)) for burst in others if burst.ending == Ending.SUCCEEDED)
-            others = [self._since_fault(burst, faults_s, slow) for burst in others]
+            slow = sorted(
+                (burst.first_ended_s, _took_s(burst))
+                for burst in interruptible(others)
+                if burst.ending == Ending.SUCCEEDED
+            )
+            others = [self._since_fault(burst, faults_s, slow) for burst in interruptible(others)]
         self.successes = Successes(successes)
-        self.failures = sorted(self._failures(burst, stalled_s) for burst in others if burst.ending != Ending.SUCCEEDED)
-        stalled = [burst for burst in others if _took_s(burst) > stalled_s]
+        self.failures = sorted(
+            self._failures(burst, stalled_s) for burst in interruptible(others) if burst.ending != Ending.SUCCEEDED
+        )
+        stalled = [burst for burst in interruptible(others) if _took_s(burst) > stalled_s]
         if flowing := list(self._flowing(stalled)):
             self.successes = Successes(successes + flowing)
-        self.waits = sorted({wait for burst in stalled for wait in self._waits(burst) if wait.took_s > stalled_s})
+        self.waits = sorted(
+            {wait for burst in interruptible(stalled) for wait in self._waits(burst) if wait.took_s > stalled_s}
+        )
         #: No failure or wait began longer before its end.
         self.longest_s = max(map(_took_s, stalled), default=0.0) + HANGS_S
         self._active = list(self.seconds)
@@ -203,6 +214,7 @@ class Availability(Timeline):
 
     def active(self, first: int, stop: int) -> list[int]:
         """Return those of these seconds that have a success or a failure."""
+        give_way()
         return self._active[bisect_left(self._active, first) : bisect_left(self._active, stop)]
 
     def median_s(self, first: int, stop: int) -> float:
@@ -249,23 +261,22 @@ class Availability(Timeline):
     def _baseline_pause_s(self) -> float:
         return max(min(end_s, self.usual_until) - begin_s for begin_s, end_s in self._push_pauses)
 
-    def _read(self, names: Sequence[str], history: UserHistory | None, pause: Pause) -> tuple[_Bursts, list[Burst]]:
+    def _read(self, names: Sequence[str], history: UserHistory | None) -> tuple[_Bursts, list[Burst]]:
         """Return the successes, and the bursts that failed or were slow."""
         latency, requests = self.latency, set(self.request_names)
         successes: _Bursts = []
         others: list[Burst] = []
         coalesced = 0
-        for name in names:
-            pause()
+        for name in interruptible(names):
             if latency.has_bursts:
-                bursts = list(bursts_without_ages(latency, name))
+                bursts = list(interruptible(bursts_without_ages(latency, name)))
             else:
                 bursts = list(old_seconds.bursts_of(latency, name, history))
             failed = [burst for burst in bursts if burst.ending in _FAILING]
             others += failed
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
             failing = {int(burst.first_ended_s) for burst in failed} if latency.histogram(name).total else set()
-            for burst in bursts if name in requests else ():
+            for burst in interruptible(bursts) if name in requests else ():
                 ending, count, first_s, last_s, first_sent_s, _ = burst
                 if ending == Ending.SUCCEEDED or (ending == Ending.UNTIMED and int(first_s) not in failing):
                     successes.append((first_s, last_s, count))

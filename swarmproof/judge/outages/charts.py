@@ -1,9 +1,10 @@
 """The data that the live page and the report both draw: a timeline's points, and the outage bands of a fault."""
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.measurements.histogram import merge
@@ -21,6 +22,7 @@ _END_S: Final = 3
 
 _TIMES: Final = ("p50", "p99", "max")
 _RATES: Final = ("ok", "failed", "unknown")
+COLUMNS: Final = ("t", *_TIMES, *_RATES)
 
 
 class _Point(NamedTuple):
@@ -44,13 +46,9 @@ def time_axis(whole_run: Timeline, max_points: int, stop: int | None = None) -> 
 
 
 class Chart:
-    """Builds the series of one timeline. Keep it while the load runs, and it reads only the points that changed.
+    """Builds the series of one timeline. Keep it while the load runs, and it reads only the points that changed."""
 
-    `pause` is called after each point that is read.
-    """
-
-    def __init__(self, pause: Callable[[], None] = lambda: None) -> None:
-        self._pause = pause
+    def __init__(self) -> None:
         self._points: dict[tuple[int, int], _Point] = {}
 
     def series(self, line: Timeline, axis: range, zero_s: float) -> dict[str, list[float | None]]:
@@ -60,8 +58,8 @@ class Chart:
         milliseconds without quick failures, or None if no other request ended. `ok`, `failed` and `unknown` are
         requests per second.
         """
-        series: dict[str, list[float | None]] = {column: [] for column in ("t", *_TIMES, *_RATES)}
-        for first, point in zip(axis, self._read(line, axis), strict=True):
+        series: dict[str, list[float | None]] = {column: [] for column in COLUMNS}
+        for first, point in zip(interruptible(axis), self._read(line, axis), strict=True):
             # The load begins and ends within a point, and the part without load is no drop in the rate.
             ran_s = min(first + axis.step, line.end_s) - max(first, line.begin_s)
             per_s = ran_s if ran_s >= (_LEAST_AT_BEGIN_S if first <= line.begin_s else _LEAST_AT_END_S) else axis.step
@@ -89,7 +87,6 @@ class Chart:
     def _point(self, line: Timeline, first: int, stop: int) -> _Point:
         times = merge([line.latency.waited(name, first, stop) for name in line.request_names])
         outcomes = line.outcomes(first, stop)
-        self._pause()
         times_us = (*times.percentiles_us((50, 99)), times.max_us)
         return _Point(outcomes, tuple(time_us / 1000 if times.total else None for time_us in times_us))
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, count_of
 from swarmproof.judge.outages.baseline import LUCK
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, RELAPSE_S
@@ -70,7 +71,7 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     proven = [_since_fault(incident, faults_s) for incident in found if not incident.is_suspicion]
     found = narrowed(proven, filter(is_witness, pooled))
     streams = latency.evidence.streams
-    for stall in (stall for name in streams.by_name for stall in find_stalls(streams, name)):
+    for stall in (stall for name in interruptible(streams.by_name) for stall in find_stalls(streams, name)):
         if not demand.was_late(int(stall.begin_s), int(stall.end_s)):
             (suspicions if stall.is_suspicion else found).append(stall)
     explained = {member for outage in found for member in subjects.get(outage.name, ())}
@@ -81,9 +82,8 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     # Users that fail or wait at one step do not send the next.
     gaps = [(name, gap) for name, gap in gaps if not any(_accounts_for(outage, gap) for outage in found)]
     found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
-    for name, gap in gaps:
+    for name, gap in interruptible(gaps):
         found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
-        requests.pause()
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
 
 

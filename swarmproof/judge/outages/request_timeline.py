@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.core.yielding import give_way, interruptible
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
@@ -40,10 +41,11 @@ class Timeline:
     def seconds(self) -> dict[int, Counts]:
         """Every second in which a request ended or was cancelled, in order."""
         seconds: dict[int, list[float]] = defaultdict(lambda: [0.0, 0.0])
-        for at_s, ok, failed in self._dated_counts():
+        for at_s, ok, failed in interruptible(self._dated_counts()):
             seconds[at_s][0] += ok
             seconds[at_s][1] += failed
-        return {at_s: Counts(round(ok), round(failed)) for at_s, (ok, failed) in sorted(seconds.items())}
+        in_order = interruptible(sorted(seconds.items()))
+        return {at_s: Counts(round(ok), round(failed)) for at_s, (ok, failed) in in_order}
 
     def _dated_counts(self) -> Iterator[tuple[int, float, float]]:
         requests = set(self.request_names)
@@ -53,6 +55,7 @@ class Timeline:
 
     def at(self, at_s: int) -> Counts:
         """Count the successes and failures of one second."""
+        give_way()  # every search over the seconds comes here
         return self.seconds.get(at_s) or Counts(0, 0)
 
     def outcomes(self, first: int | None = None, stop: int | None = None) -> tuple[int, int, int, int]:

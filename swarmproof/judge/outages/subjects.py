@@ -8,7 +8,7 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
-from swarmproof.judge.outages.availability import Availability, Pause
+from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.measurements.latency import OK, LatencyStore
@@ -35,15 +35,13 @@ _ATTACKS: Final = "hostile "
 class Requests:
     """The requests of one run. While its load goes on, `end_s` says until when the latencies are complete."""
 
-    def __init__(
-        self, latency: LatencyStore, info: RunInfo, end_s: float | None = None, pause: Pause = lambda: None
-    ) -> None:
-        self.latency, self.info, self.load, self.pause = latency, info, info.load, pause
+    def __init__(self, latency: LatencyStore, info: RunInfo, end_s: float | None = None) -> None:
+        self.latency, self.info, self.load = latency, info, info.load
         self.end_s = latency.span().end_s if end_s is None else end_s
         #: For outages without a fault. Each `Impact` has its own.
         self.bound_s = recovery_deadline(info).within_s
         self.warm_s = (self.load.warm_up_end_ns or 0) / NS_PER_S
-        self.timeline = partial(Availability, latency, end_s=self.end_s, warm_s=self.warm_s, pause=pause)
+        self.timeline = partial(Availability, latency, end_s=self.end_s, warm_s=self.warm_s)
         #: Later successes show no recovery.
         self.cutoff_s = math.inf
         evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]

@@ -1,4 +1,8 @@
-"""Caches Locust's default options. In 2.47 a worker builds a parser per option: 0.1 s per spawn message."""
+"""Keeps Locust from building parsers for its options under load.
+
+In 2.47 a worker builds one per option: 0.1 s per spawn message. Each view of the start page builds two, and searches
+them in a time that is cubic in the number of options: 0.3 s with ours.
+"""
 
 from collections.abc import Callable
 from functools import cache
@@ -6,7 +10,8 @@ from typing import Any, Final
 
 from locust import argument_parser
 
-from swarmproof.load.locust_adapter.patches import wrap
+from swarmproof.load.locust_adapter.parsers import actions_of
+from swarmproof.load.locust_adapter.patches import Function, around, unwrap, wrap
 
 #: What Locust's worker calls for each option. A Locust without it builds no such parser, and needs no help.
 _ASKED: Final = "default_args_dict"
@@ -18,3 +23,32 @@ def remember_default_options() -> None:
     if ask is not None and not hasattr(ask, "__wrapped__"):
         cached = cache(ask)
         wrap(argument_parser, _ASKED, lambda _: lambda: dict(cached()))  # a copy, since callers may change it
+
+
+def reuse_form_options(is_testing: Callable[[], bool]) -> None:
+    """Parse the form's options only between tests. A script may compute new defaults or choices for each form."""
+    latest = form_options()
+    unwrap(argument_parser, "ui_extra_args_dict")
+
+    @around(argument_parser, "ui_extra_args_dict")
+    def reuse(original: Function, args: list[str] | None = None) -> Any:
+        nonlocal latest
+        if args is not None:
+            return original(args)
+        if not is_testing():
+            latest = form_options()
+        return {name: dict(option) for name, option in latest.items()}
+
+
+def form_options() -> dict[str, dict[str, Any]]:
+    """Return what Locust's `ui_extra_args_dict` does, in linear time."""
+    parser, built_in = argument_parser.get_parser(), argument_parser.default_args_dict()
+    actions, options = parser.args_included_in_web_ui, {}
+    for name, value in vars(parser.parse_args()).items():
+        if name not in built_in and (action := actions.get(name)):
+            options[name] = {"default_value": value, "help_text": action.help, "choices": action.choices}
+    for flag in ("is_secret", "is_required", "is_multiple"):
+        marked = {action.dest for action in actions_of(parser) if getattr(action, flag, False)}
+        for name, option in options.items():
+            option[flag] = name in marked
+    return options

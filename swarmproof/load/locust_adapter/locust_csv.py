@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from locust.stats import StatsCSV, StatsCSVFileWriter
 
+from swarmproof.core.yielding import give_way
 from swarmproof.load.locust_adapter.patches import wrap
 from swarmproof.records.plain_text import csv_cell
 
@@ -23,6 +24,7 @@ class _EscapingWriter:
         self._writer = writer
 
     def writerow(self, row: Iterable[Any]) -> None:
+        give_way()
         self._writer.writerow(map(csv_cell, row))
 
 

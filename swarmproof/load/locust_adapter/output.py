@@ -6,12 +6,21 @@ from typing import Any
 from locust.runners import Runner
 from locust.stats import StatsError
 
+from swarmproof.core.yielding import give_way
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
 
 def filter_errors(clean: Callable[[str], str]) -> None:
     """Pass failure messages and tracebacks through `clean`. Request names are left alone."""
-    wrap(StatsError, "parse_error", lambda parse_error: lambda error: clean(parse_error(error)))
+
+    def cleaning(parse_error: Function) -> Function:
+        def parse_and_clean(error: object) -> str:
+            give_way()  # a report cleans every message
+            return clean(parse_error(error))
+
+        return parse_and_clean
+
+    wrap(StatsError, "parse_error", cleaning)
 
     @around(StatsError, "to_name")
     def clean_name(to_name: Function, self: StatsError) -> str:

@@ -5,6 +5,7 @@ import json
 from collections import defaultdict
 from typing import Final
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run.fault_logs import LogLine
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import EXAMPLE_LOGS_FORMAT
@@ -29,7 +30,7 @@ def read_example_logs(run: RunDirectory) -> ExampleLogs:
     """What cannot be read is left out."""
     logs: ExampleLogs = defaultdict(dict)
     with contextlib.suppress(OSError), run.file(EXAMPLE_LOGS_JSONL).open("rb") as file:
-        for line in file.read(_MAX_FILE_BYTES).splitlines():
+        for line in interruptible(file.read(_MAX_FILE_BYTES).splitlines()):
             with contextlib.suppress(ValueError, TypeError, KeyError, OverflowError, RecursionError):
                 EXAMPLE_LOGS_FORMAT.check(record := json.loads(line), EXAMPLE_LOGS_JSONL, ValueError)
                 lines = [LogLine(None if at_ns is None else int(at_ns), str(text)) for at_ns, text in record["lines"]]

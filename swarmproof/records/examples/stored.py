@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.yielding import give_way
 from swarmproof.records.examples.exchange import MAX_IDS, REPLY_CHARS, Exchange, safe_line, safe_text
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import EXAMPLES_FORMAT
@@ -73,6 +74,7 @@ class ExampleReader:
         with contextlib.suppress(OSError), self.path.open("rb") as file:
             file.seek(self._offset)
             while len(self._examples) < MAX_EXAMPLES and (line := file.readline(_MAX_LINE_BYTES)).endswith(b"\n"):
+                give_way()
                 self._offset += len(line)
                 with contextlib.suppress(ValueError, RecursionError):
                     self._examples.append(Example.from_json(json.loads(line)))

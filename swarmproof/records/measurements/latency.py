@@ -22,6 +22,7 @@ import msgpack
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.clock import Reading, read_clock, shift_ns
 from swarmproof.records.measurements.bursts import Burst, Ending, from_bytes, to_bytes
 from swarmproof.records.measurements.evidence import Evidence
@@ -347,7 +348,7 @@ class LatencyStore:
     def abandoned(self, end_s: float, operations: Iterable[str] | None = None) -> Iterator[Abandoned]:
         """The unanswered requests by the second in which their users were stopped. The load ended at `end_s`."""
         for name in sorted(self._waits) if operations is None else operations:
-            for at_s, (count, longest_us) in self._waits.get(name, {}).items():
+            for at_s, (count, longest_us) in interruptible(self._waits.get(name, {}).items()):
                 waited_s = longest_us / 1e6
                 begin_s = min(self.stopped_s(at_s, end_s) - waited_s, end_s)
                 yield Abandoned(name, count, waited_s, begin_s, min(at_s + 1, end_s), is_final=at_s + 1 >= end_s)
@@ -387,7 +388,7 @@ class LatencyStore:
 
     def has_failures_before(self, end_s: int | None) -> bool:
         """Whether a request or a connection attempt had failed or timed out by then."""
-        rows = (self.outcomes(name, None, end_s) for name in self._totals)
+        rows = (self.outcomes(name, None, end_s) for name in interruptible(self._totals))
         return any(outcomes[FAILED] or outcomes[UNKNOWN] for outcomes in rows)
 
     def final_refusals(self) -> Counter[int]:

@@ -13,6 +13,7 @@ from typing import IO, Final
 
 import msgpack
 
+from swarmproof.core.yielding import give_way, interruptible
 from swarmproof.records.measurements.histogram import Histogram, HistogramSum, Packed
 from swarmproof.records.measurements.latency_recorder import RESPONSE, SERVICE
 from swarmproof.records.storage.files import read_at, write_at
@@ -62,6 +63,7 @@ class Total:
         self._service.add(row[2])
 
     def histogram(self, kind: str) -> Histogram:
+        give_way()
         # Both: otherwise a load generator would merge the service times of all operations in one pause.
         return {RESPONSE: self._response.histogram(), SERVICE: self._service.histogram()}[kind]
 
@@ -114,12 +116,12 @@ class Pages:
     def seconds(self, operations: Sequence[str]) -> list[int]:
         """Those with rows, in order."""
         filled: dict[int, int] = {}
-        for operation in operations:
+        for operation in interruptible(operations):
             for number, page in self._pages.get(operation, {}).items():
                 filled[number] = filled.get(number, 0) | page.filled
         return [
             number * PAGE_S + place
-            for number, bits in sorted(filled.items())
+            for number, bits in interruptible(sorted(filled.items()))
             for place in range(PAGE_S)
             if bits >> place & 1
         ]
@@ -140,8 +142,8 @@ class Pages:
                 first if start_s is None else max(first, start_s), stop if end_s is None else min(stop, end_s)
             )
             if seconds:
-                found = [self._read(pages[number]) for pages in chosen if number in pages]
-                for second in seconds:
+                found = [self._read(pages[number]) for pages in interruptible(chosen) if number in pages]
+                for second in interruptible(seconds):
                     if rows := [row for page in found for row in page.get(second, ())]:
                         yield second, rows
 

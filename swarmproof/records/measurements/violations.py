@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import redact, redact_bytes
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.storage.appending import Appender
 from swarmproof.records.storage.salvage import files_in, note_damage, salvaging
@@ -149,7 +150,7 @@ def read_violations(run: RunDirectory) -> tuple[Counter[tuple[str, str]], list[V
 def _read_file(run: RunDirectory, path: Path) -> Iterator[Violation | Counter[tuple[str, str]]]:
     """Yield the examples and the counts of one process. Errors: RunDirectoryError, OSError."""
     lines = path.read_bytes().split(b"\n")
-    for number, text in enumerate(lines, 1):
+    for number, text in enumerate(interruptible(lines), 1):
         if number == len(lines) and text.startswith(b"{") and not text.endswith(b"}"):
             note_damage(run, path, f"is cut short in line {number}")
         elif text:

@@ -1,10 +1,13 @@
 """One line a second from the load generator's master: ``progress.jsonl``, read live by whoever shows it."""
 
+import contextlib
 import json
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import Appender
 from swarmproof.records.storage.json_record import JsonRecord
@@ -53,15 +56,22 @@ class ProgressReader:
         self._offset = 0
 
     def read_new(self) -> list[dict[str, Any]]:
-        try:
-            with self._path.open("rb") as file:
-                file.seek(self._offset)
-                data = file.read()
-        except FileNotFoundError:
-            return []
-        end = data.rfind(b"\n") + 1
-        self._offset += end
-        return [line for text in data[:end].splitlines() if (line := _object_in(text)) is not None]
+        return list(self._new_lines())
+
+    def new_totals(self) -> Iterator[dict[str, Any]]:
+        """As `read_new`, without the figures per operation."""
+        for line in self._new_lines():
+            yield {sys.intern(key): value for key, value in line.items() if key != "operations"}
+
+    def _new_lines(self) -> Iterator[dict[str, Any]]:
+        with contextlib.suppress(FileNotFoundError), self._path.open("rb") as file:
+            file.seek(self._offset)
+            for text in interruptible(file):
+                if not text.endswith(b"\n"):
+                    break
+                self._offset += len(text)
+                if (line := _object_in(text)) is not None:
+                    yield line
 
 
 def read_totals(run: RunDirectory) -> list[dict[str, Any]]:

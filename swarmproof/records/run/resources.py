@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import append_text
 from swarmproof.records.storage.formats import RESOURCES_FORMAT
@@ -118,7 +119,7 @@ class ResourceReader:
 
         Errors: RunDirectoryError for a newer format.
         """
-        for sample in self.new_samples():
+        for sample in interruptible(self.new_samples()):
             self._add(sample, end_ns)
         return self._services
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import is_newer_format
 
@@ -61,7 +62,7 @@ def parsed_lines(run: RunDirectory, path: Path, parse: Callable[[str], _T | None
     lines: list[bytes] = []
     with salvaging(run, path), contextlib.suppress(FileNotFoundError):
         lines = path.read_bytes().splitlines()
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(interruptible(lines), 1):
         if (record := parse(line.decode(errors="replace"))) is not None:
             yield record
         elif line.strip():

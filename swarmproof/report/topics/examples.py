@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.logs import ExampleLogs
 from swarmproof.records.examples.selection import words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, PRIVATE_EXAMPLES, Example
@@ -20,7 +21,7 @@ _TITLE_CHARS: Final = 110
 def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
     """Return a `note`, and the `groups` of examples with one reason. New groups and examples come last."""
     groups = defaultdict[object, list[Example]](list)
-    for example in examples:
+    for example in interruptible(examples):
         exchange = example.exchange
         groups[exchange.status, words_of(f"{example.operation} {exchange.error}", 0), words_of(exchange.reply)].append(
             example
@@ -34,7 +35,7 @@ def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleL
             {
                 "title": f"{first.operation} {first.exchange.status}".strip(),
                 "reason": cut(first.exchange.reason or first.exchange.error, _TITLE_CHARS),
-                "examples": [_example_view(example, logs, start_ns) for example in (first, *others)],
+                "examples": [_example_view(example, logs, start_ns) for example in interruptible((first, *others))],
             }
             for first, *others in groups.values()
         ],

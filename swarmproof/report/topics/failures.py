@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from heapq import nlargest
 from typing import Any, Final
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.exchange import LINE_CHARS
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
-from swarmproof.records.run.load_info import LoadInfo, RequestError
+from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
 from swarmproof.report.text.terminal import printable
 
 #: So many reasons are told where people read; all of them stand in run.json.
@@ -56,12 +57,19 @@ class Failure:
 def failures_of(load: dict[str, Any], examples: Sequence[Example] = ()) -> list[Failure]:
     """Of run.json's `load`, one for each reason, the most frequent first. What cannot be read is left out."""
     info = LoadInfo.from_json(load)
+    return failures_from(info.errors, info.user_errors, examples)
+
+
+def failures_from(
+    errors: Sequence[RequestError], user_errors: Sequence[UserError], examples: Sequence[Example]
+) -> list[Failure]:
+    """Return one failure for each reason, the most frequent first."""
     raised = (
         Failure(_joined(", ", one.task, one.line), _joined(": ", one.exception, one.message), one.count)
-        for one in info.user_errors
+        for one in user_errors
         if one.count is not None
     )
-    return folded([*_with_replies(info.errors, [error.error for error in info.errors], examples), *raised])
+    return folded([*_with_replies(errors, [error.error for error in errors], examples), *raised])
 
 
 def _with_replies(
@@ -69,9 +77,9 @@ def _with_replies(
 ) -> Iterator[Failure]:
     """Yield a failure for each row of Locust's table, with the text to show and the replies of its examples."""
     replies = defaultdict[tuple[str, str], list[str]](list)
-    for example in examples:
+    for example in interruptible(examples):
         replies[_row_key(example.operation, example.exchange.error)].append(example.exchange.reason)
-    for error, text in zip(errors, texts, strict=True):
+    for error, text in zip(interruptible(errors), texts, strict=True):
         operation = _joined(" ", error.type, error.operation)
         if error.count is not None:
             yield Failure(operation, text, error.count, tuple(replies[_row_key(operation, error.error)]))
@@ -128,10 +136,11 @@ def _joined(separator: str, *parts: object) -> str:
 
 def errors_of(runner: Any) -> list[dict[str, Any]]:
     """Locust's table of errors for run.json's `load`, of all workers that have reported."""
-    return [error.to_json() for error in _request_errors(runner)]
+    return [error.to_json() for error in request_errors(runner)]
 
 
-def _request_errors(runner: Any) -> list[RequestError]:
+def request_errors(runner: Any) -> list[RequestError]:
+    """Return the most frequent rows of Locust's table of errors, and one for the rest."""
     errors = list(runner.errors.values())
     kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors
     found = [
@@ -142,7 +151,7 @@ def _request_errors(runner: Any) -> list[RequestError]:
             error=error.to_name().removeprefix(f"{error.method} {error.name}: ")[:KEPT_CHARS],
             count=error.occurrences,
         )
-        for error in kept
+        for error in interruptible(kept)
     ]
     rest = sum(error.occurrences for error in errors) - sum(error.occurrences for error in kept)
     return [*found, RequestError(type="", operation="", error=OTHERS, count=rest)] if rest else found
@@ -151,14 +160,14 @@ def _request_errors(runner: Any) -> list[RequestError]:
 def folded(failures: Iterable[Failure]) -> list[Failure]:
     """One for each reason, the most frequent first."""
     alike: dict[tuple[str, ...], list[tuple[Failure, list[str]]]] = defaultdict(list)
-    for failure in failures:
+    for failure in interruptible(failures):
         parts = _NUMBER.split(failure.text[: MOST_CHARS + 1])  # what nobody is shown makes no difference
         alike[failure.operation, *parts[::2]].append((failure, parts))
     counts: dict[tuple[str, str], int] = defaultdict(int)
     replies: dict[tuple[str, str], tuple[str, ...]] = defaultdict(tuple)
     for group in alike.values():
         numbers = [set(column) for column in zip(*(parts[1::2] for _, parts in group), strict=True)]
-        for failure, parts in group:
+        for failure, parts in interruptible(group):
             for place, values in enumerate(numbers):
                 if len(values) > _FEW_NUMBERS:
                     parts[2 * place + 1] = _ANY_NUMBER
@@ -173,7 +182,7 @@ def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
     """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
     rows = [
         (failure.count, failure.operation, with_replies(failure.text, failure.replies))
-        for failure in failures[:MOST_ROWS]
+        for failure in interruptible(failures[:MOST_ROWS])
     ]
     if others := failures[MOST_ROWS:]:
         rows.append((sum(failure.count for failure in others), "", f"{len(others)} more rows: see run.json"))

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from swarmproof.core.listing import and_more
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.measurements.metric_store import MetricInfo, MetricStore
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, GROUP, OF_SCRIPT, OF_STREAMS
 from swarmproof.report.numbers import count, duration
@@ -45,7 +46,7 @@ def metric_table(infos: Sequence[MetricInfo]) -> tuple[list[str], list[list[str]
     """Return the columns and the rows. Only a table with a group has columns for incomplete blocks."""
     has_groups = any(info.kind == GROUP for info in infos)
     rows = []
-    for info in infos:
+    for info in interruptible(infos):
         values = info.values()
         incomplete = [count(values.failed), count(values.unfinished)] if info.kind == GROUP else ["–", "–"]
         figures = [shown(values.figure(which), is_time=info.is_time) for which in _FIGURES.values()]

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from swarmproof.core.redaction.logs import redact_lines
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.run.fault_logs import FAULT_LOGS, LogLine, read_excerpts
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import MAX_POINTS, ServiceUsage
@@ -27,7 +28,7 @@ def service_series(services: Mapping[str, ServiceUsage]) -> list[dict[str, Any]]
             "restarts": [round(at_s, 2) for at_s in usage.restarts_s[:MAX_POINTS]],
             "cells": _cells(name, usage),
         }
-        for name, usage in services.items()
+        for name, usage in interruptible(services.items())
     ]
 
 
@@ -49,7 +50,7 @@ def fault_logs(run: RunDirectory, fault: FaultRecord, start_ns: int) -> list[dic
                 "service": one.service,
                 "path": one.path,
                 "is_silent": not (one.during or one.after),
-                "parts": [[title, _text(lines, start_ns)] for title, lines in parts.items() if lines],
+                "parts": [[title, _text(lines, start_ns)] for title, lines in interruptible(parts.items()) if lines],
             }
         )
     return logs

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from gevent.lock import RLock
+
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.monitoring.live_charts import LiveCharts
 from swarmproof.load.fleet.monitoring.progress import recent_rate
@@ -20,7 +22,7 @@ from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencySt
 from swarmproof.records.measurements.violations import Violation, read_violations
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
-from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
+from swarmproof.records.run.load_info import UserError
 from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run.resources import ResourceReader, ServiceUsage
@@ -37,7 +39,7 @@ from swarmproof.records.run_directory import (
 from swarmproof.report import summary
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
-from swarmproof.report.topics.failures import Failure, errors_of, failures_of
+from swarmproof.report.topics.failures import Failure, failures_from, request_errors
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
 
@@ -98,6 +100,7 @@ class Live:
         self._summaries = RunFiles()
         self._resources: tuple[Path, ResourceReader] | None = None
         self._examples: ExampleReader | None = None
+        self._reading = RLock()  # the readers that follow a file give way to other requests
 
     # -- which run ---------------------------------------------------------------------------------------------
 
@@ -111,6 +114,11 @@ class Live:
     def state(self) -> str:
         """The state of Locust's runner: ready, spawning, running, cleanup, stopping or stopped."""
         return str(self._extension.environment.runner.state)
+
+    @property
+    def page_state(self) -> str:
+        """The state for Locust's page, which stops asking once it has read that no test is running."""
+        return "spawning" if self.is_starting else self.state
 
     @property
     def is_loading(self) -> bool:
@@ -197,10 +205,8 @@ class Live:
 
     def failures(self) -> list[Failure]:
         """Return the failures so far with their reasons, the most frequent first."""
-        errors = errors_of(self._extension.environment.runner)
         raised = [UserError.from_json(one) for one in user_errors(self.store.evidence)]
-        load = LoadInfo(errors=[*map(RequestError.from_json, errors)], user_errors=raised)
-        return failures_of(load.to_json(), self.examples())
+        return failures_from(request_errors(self._extension.environment.runner), raised, self.examples())
 
     def examples(self) -> list[Example]:
         """Return the examples of failures so far."""
@@ -208,7 +214,8 @@ class Live:
             return []
         if self._examples is None or self._examples.path.parent != self.run.path:
             self._examples = ExampleReader(self.run)
-        return self._examples.read()
+        with self._reading:
+            return self._examples.read()
 
     def examples_bytes(self) -> int:
         """Return the size of their files, which shows the page when to fetch them again."""
@@ -233,17 +240,20 @@ class Live:
     def charts(self) -> LiveCharts:
         """The series and outages of the current run."""
         if self._charts is None or self._charts.store is not self.store:
+            if self._charts:
+                self._charts.background.cancel()
             self._charts = LiveCharts(self.store)
         return self._charts
 
     def progress(self) -> list[dict[str, Any]]:
-        """The lines of progress.jsonl so far."""
+        """The lines of progress.jsonl so far, without their figures per operation."""
         if self.run is None:
             return []
         if self._progress is None or self._progress[0] != self.run.path:
             self._progress = (self.run.path, ProgressReader(self.run), [])
         _, reader, lines = self._progress
-        lines.extend(reader.read_new())
+        with self._reading:
+            lines.extend(reader.new_totals())
         return lines
 
     def services(self) -> dict[str, ServiceUsage]:
@@ -253,7 +263,8 @@ class Live:
         known = self._resources
         if known is None or (known[0], known[1].start_ns) != (self.run.path, self.start_ns):
             known = self._resources = self.run.path, ResourceReader(self.run, self.start_ns)
-        return known[1].read(self.end_ns)
+        with self._reading:
+            return known[1].read(self.end_ns)
 
     # -- the run's files ----------------------------------------------------------------------------------------
 

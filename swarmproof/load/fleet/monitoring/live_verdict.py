@@ -155,7 +155,8 @@ def _measured(live: Live, limit: Limit) -> float | None:
     if end_s <= seconds[0]:
         return None
     start_s = seconds[0] if limit.window_s is None else max(seconds[0], end_s - limit.window_s)
-    return measure(store, limit, [(start_s, end_s)], span)
+    inputs = store, start_s, end_s, span, store.outcomes()
+    return live.charts.background.get(limit, inputs, lambda: measure(store, limit, [(start_s, end_s)], span))
 
 
 def verdict_class(word: str) -> str:

@@ -6,7 +6,7 @@ A scrape reads the run's own records. A new run resets the counters, which Prome
 import logging
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, cast
 
 import gevent.pool
 import gevent.pywsgi
@@ -20,6 +20,8 @@ from prometheus_client.samples import Sample
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact
+from swarmproof.core.yielding import interruptible
+from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.monitoring.run_files import RunFiles
 from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.own_options import own_option
@@ -132,10 +134,10 @@ class RunCollector(Collector):
         yield from self._requests()
         yield from self._metrics()
         yield from self._load()
-        if self._of.run is not None:
-            yield from self._judgement(self._of.run)
-            yield from self._cluster(self._of.run)
-            yield from self._circuit_breakers(self._of.run)
+        if (run := self._of.run) is not None:
+            yield from self._judgement(run)
+            yield from self._cluster(run)
+            yield from self._circuit_breakers(run)
 
     def _requests(self) -> Iterator[Metric]:
         store = self._of.store
@@ -182,7 +184,7 @@ class RunCollector(Collector):
         metrics = self._of.store.metrics
         summary = Metric("swarmproof_metric", "Metrics and groups over the whole run; times in seconds.", "summary")
         blocks: dict[tuple[str, str], int] = {}
-        for info in metrics.all():
+        for info in interruptible(metrics.all()):
             values = info.values()
             labels = {"metric": info.name, "unit": "seconds" if info.is_time else info.unit}
             for quantile in _METRIC_QUANTILES if values.complete.count else ():
@@ -308,7 +310,7 @@ class RunCollector(Collector):
 def _publishable(samples: Iterable[Sample]) -> list[Sample]:
     """Redact the labels and make them printable. Series that become equal are merged: Prometheus refuses duplicates."""
     merged: dict[tuple[str, ...], Sample] = {}
-    for sample in samples:
+    for sample in interruptible(samples):
         labels = {
             name: printable(redact(str(text)) if name in _TEXT_LABELS else str(text))
             for name, text in sample.labels.items()
@@ -336,6 +338,23 @@ def cumulative_buckets(histogram: Histogram) -> list[tuple[str, float]]:
     return [*buckets, ("+Inf", float(histogram.total))]
 
 
+class _InterruptibleSamples(Collector):
+    """Lets `generate_latest` give way between samples. It passes over them once."""
+
+    def __init__(self, registry: CollectorRegistry) -> None:
+        self._registry = registry
+
+    def collect(self) -> Iterator[Metric]:
+        for family in self._registry.collect():
+            family.samples = cast("list[Sample]", interruptible(family.samples))
+            yield family
+
+
+@in_slices()
+def _scrape(registry: CollectorRegistry) -> bytes:
+    return generate_latest(_InterruptibleSamples(registry))
+
+
 class MetricsServer:
     """Serves one registry over HTTP, at ``/metrics`` only."""
 
@@ -354,7 +373,7 @@ class MetricsServer:
             start_response("404 Not Found", [("Content-Type", "text/plain")])
             return [b"metrics are at /metrics\n"]
         start_response("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
-        return [generate_latest(self._registry)]
+        return [_scrape(self._registry)]
 
     def stop(self) -> None:
         self._server.stop(timeout=0)
@@ -391,7 +410,7 @@ def serve(of: Run) -> MetricsServer | None:
     if (web_ui := environment.web_ui) is not None:
         path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
         headers = {"Content-Type": CONTENT_TYPE_LATEST}
-        view = web_ui.auth_required_if_enabled(lambda: (generate_latest(registry), headers))
+        view = web_ui.auth_required_if_enabled(lambda: (_scrape(registry), headers))
         web_ui.app.add_url_rule(path, "metrics", view)
     text = str(own_option(options, "metrics_port") or "") if options is not None else ""
     if not text:

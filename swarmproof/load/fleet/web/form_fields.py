@@ -134,7 +134,7 @@ def label_of(options: Any, name: str) -> str:
 
 def why_invalid(options: Any, name: str, text: str) -> str:
     """Return why a shown option cannot have this text, or "". Locust only converts it to the type of the last value."""
-    kind, action = type(getattr(options, name, None)), _actions().get(name)
+    kind, action = type(getattr(options, name, None)), form_actions().get(name)
     if kind in (int, float):
         try:
             kind(text)
@@ -152,7 +152,8 @@ def why_invalid(options: Any, name: str, text: str) -> str:
 
 
 @functools.cache
-def _actions() -> dict[str, Any]:
+def form_actions() -> dict[str, Any]:
+    """Return the parser's actions by name. The first call is slow, and so belongs before the load."""
     return dict(get_parser().args_included_in_web_ui)
 
 
@@ -167,7 +168,7 @@ def _place(options: Any, name: str) -> tuple[str, str]:
 
 
 def _field(options: Any, name: str, option: dict[str, Any]) -> dict[str, Any]:
-    own, value, action = _own(options, name), option["default_value"], _actions().get(name)
+    own, value, action = _own(options, name), option["default_value"], form_actions().get(name)
     text = "" if option["help_text"] in (None, argparse.SUPPRESS) else option["help_text"]
     text = (_OWN_DEFAULT if own else _SCRIPT_DEFAULT).sub("", text).replace("%%", "%")
     return {

@@ -17,6 +17,17 @@
   if (isFromLivePage) history.replaceState(null, "", location.pathname + location.search);
   addEventListener("submit", () => { isSubmitted = true; }, true);
 
+  // Statistics that a start has overtaken still say "ready". Locust would bring its form back, and stop asking.
+  const plainFetch = fetch;
+  let starts = 0;
+  window.fetch = async (request, ...options) => {
+    const startsBefore = starts, answer = await plainFetch(request, ...options);
+    if (answer.url.endsWith("/swarm")) starts += 1;
+    if (!answer.url.endsWith("/stats/requests")) return answer;
+    await answer.clone().blob();
+    return starts === startsBefore ? answer : fetch(request, ...options);
+  };
+
   new MutationObserver((_, observer) => {
     const header = document.querySelector("#root header");
     if (!header) return;

@@ -15,21 +15,26 @@ from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 from locust.html import DEFAULT_BUILD_PATH
 
+from swarmproof.core.yielding import give_way
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import NO_RUN, standing
+from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.web import login
-from swarmproof.load.fleet.web.form_fields import describe_form
+from swarmproof.load.fleet.web.form_fields import describe_form, form_actions
 from swarmproof.load.fleet.web.form_values import StartForm
 from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
+from swarmproof.load.locust_adapter.default_options import reuse_form_options
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.output import edit_template_arguments
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
 from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.pages.page import TEMPLATES
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
@@ -70,6 +75,9 @@ _BAR: Final = (
 )
 _FORM: Final = '<script src="./swarmproof/asset/page.form.js"></script>'
 
+#: Locust's views that can be interrupted, because they pass over copies of its tables.
+_REPORTS: Final = ("locust.stats_report", "locust.request_stats_csv", "locust.failures_stats_csv")
+
 #: Two people who press at once: the second is told what the first did.
 _one_at_a_time = BoundedSemaphore()
 
@@ -100,6 +108,9 @@ def attach(environment: Any, live: Live) -> None:
         login.install(web_ui, blueprint, base)
     web_ui.app.register_blueprint(blueprint)
 
+    _prepare_for_load(web_ui.app)
+    reuse_form_options(lambda: live.is_starting or live.is_loading)
+    edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
     SwarmGate(environment, live, StartForm(web_ui)).install()
 
     if is_planned(options):  # imported at the first press of a fault button, they would stall the load like an outage
@@ -114,14 +125,31 @@ def attach(environment: Any, live: Live) -> None:
     @web_ui.app.after_request  # type: ignore[untyped-decorator]
     def extend(response: Response) -> Response:
         if request.endpoint == "locust.request_stats" and response.is_json:
-            # Locust caches this reply, and its page stops asking once it has read that no test is running.
-            ours = {"state": live.state, "extended_stats": extended_stats(live)}
-            response.set_data(jsonify(response.get_json() | ours).get_data())
-        elif request.endpoint == "locust.index" and response.status_code == 200:
+            return _with_tabs(response, live)
+        if request.endpoint == "locust.index" and response.status_code == 200:
             form = _FORM if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""  # a custom UI keeps its form
             response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{form}</body>"))
             return _fresh(response)  # the browser's Back button would show an earlier state
         return response
+
+
+def _prepare_for_load(app: Any) -> None:
+    """Do now what the first requests would do, and let our parts of Locust's reports run in slices."""
+    form_actions()
+    import_module("swarmproof.report.pages.locust_sections")
+    TEMPLATES.get_template("locust.html")
+    app.json.compact = True  # Locust's debug mode would indent, for which Python has no fast encoder
+    for endpoint in _REPORTS:
+        app.view_functions[endpoint] = in_slices()(app.view_functions[endpoint])
+
+
+@in_slices()
+def _with_tabs(statistics: Response, live: Live) -> Response:
+    """Return a new reply, since Locust caches its own. The state is read last, when nothing can outdate it."""
+    tabs = extended_stats(live)
+    figures = statistics.get_json()
+    give_way()
+    return jsonify(figures | {"extended_stats": tabs, "state": live.page_state})
 
 
 def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
@@ -129,7 +157,8 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
 
     def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
         def add(handler: Callable[..., Response]) -> None:
-            guarded = environment.web_ui.auth_required_if_enabled(functools.partial(_respond, handler))
+            respond = functools.partial(_respond, in_slices()(handler) if method == "GET" else handler)
+            guarded = environment.web_ui.auth_required_if_enabled(respond)
             blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
 
         return add

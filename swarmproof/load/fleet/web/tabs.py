@@ -7,6 +7,7 @@ the keys here are plain words, so that neither changes anything.
 import contextlib
 from typing import Any, Final
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.recovery import bound_of
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
@@ -95,7 +96,7 @@ def percentile_rows(live: Live) -> list[Row]:
             "fournines": _time(summary, summary.p9999_us),
             "max": _time(summary, summary.max_us),
         }
-        for kind, summary in live.summaries()
+        for kind, summary in interruptible(live.summaries())
     ]
     reason = "no operation has completed yet" if live.run else why_no_run(live)
     return rows or [dict.fromkeys(COLUMNS[PERCENTILES], "") | {"operation": reason}]
@@ -120,7 +121,7 @@ def fault_rows(live: Live) -> list[Row]:
         text = f"{found[0]} leads term {found[1]}" if found else f"{cluster} has no leader"
         rows.insert(0, {"at": "now", "what": "leader", "target": found[0] if found else "", "seen": text})
     outages = live.outages()
-    rows += [_fault(live, fault, outages.get(fault.id, {})) for fault in reversed(live.faults())]
+    rows += [_fault(live, fault, outages.get(fault.id, {})) for fault in interruptible(reversed(live.faults()))]
     if not live.faults():
         rows.append({"at": "", "what": "no fault injected yet", "target": "", "seen": ""})
     empty = dict.fromkeys(COLUMNS[FAULTS], "")

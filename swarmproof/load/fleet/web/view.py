@@ -5,6 +5,7 @@ The page has no chart library, because a busy process serves it and plotly has 4
 
 from typing import Any, Final
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.charts import PERIODS, outage_bands
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
@@ -59,7 +60,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
                 "name": change.leader,
                 "term": change.term,
             }
-            for change in live.leaders()
+            for change in interruptible(live.leaders())
         ],
         "violations": {
             "kinds": [
@@ -110,7 +111,7 @@ def _metrics(live: Live) -> dict[str, Any]:
 
 def _total(live: Live) -> dict[str, float | None]:
     total = live.total()
-    dropped = next((line["dropped"] for line in reversed(live.progress()) if "dropped" in line), 0)
+    dropped = next((line["dropped"] for line in interruptible(reversed(live.progress())) if "dropped" in line), 0)
     return {
         "count": total.count,
         "failed": total.failed,
@@ -134,7 +135,7 @@ def _dropped(live: Live, axis: range) -> list[float]:
     """Return the rate of an open load's arrivals that no user was free to issue, at each point of the axis."""
     rates = [0.0] * len(axis)
     before = 0
-    for line in live.progress():
+    for line in interruptible(live.progress()):
         count, at_ns = line.get("dropped"), line.get("at_ns")
         if not isinstance(count, int) or not isinstance(at_ns, int):
             continue
@@ -149,7 +150,7 @@ def _faults(live: Live, until_s: int | None) -> list[dict[str, Any]]:
     """Describe each fault. Its outages are those of outages.csv, or until that is written those found so far."""
     faults = live.faults()
     rows = live.outages() or live.charts.outage_rows(faults, live.facts(), until_s)
-    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""})) for fault in faults]
+    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""})) for fault in interruptible(faults)]
 
 
 def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> dict[str, Any]:

@@ -1,0 +1,113 @@
+"""Keeps the work for pages and scrapes from delaying the users, or a master's messages.
+
+It runs in slices, which end at the points of `core.yielding`. Whatever reads the whole run is also computed in the
+background, so that a page still gets an answer after hours of load.
+"""
+
+import contextlib
+import logging
+import time
+from collections.abc import Callable, Hashable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Final, TypeVar, cast
+
+import gevent
+
+from swarmproof.core.yielding import yielding_to
+
+logger = logging.getLogger("swarmproof.fleet")
+
+T = TypeVar("T")
+
+#: Slices are longer while the event loop is slow to come back, or a saturated generator would never finish a page.
+SLICE_S: Final = 0.001
+_LONGEST_SLICE_S: Final = 0.004
+#: The share of the time that all slices together may take, however many people are watching.
+_SHARE: Final = 0.25
+#: The share that repeating one background result may take.
+_REPEAT_SHARE: Final = 0.02
+#: How long a request waits for background results. The live page gives up after 8 s.
+PATIENCE_S: Final = 2.0
+
+_answer_by_s: Final = ContextVar[float | None]("answer_by_s", default=None)
+
+
+class Slices:
+    """The slices of one greenlet. They take turns with those of all others."""
+
+    _last_turn_s = 0.0
+
+    def __init__(self) -> None:
+        self._earlier_cpu_s = 0.0
+        self._begin(SLICE_S)
+
+    @property
+    def cpu_s(self) -> float:
+        """The CPU time of the slices so far."""
+        return self._earlier_cpu_s + time.thread_time() - self._began_cpu_s
+
+    def pause_if_due(self) -> None:
+        if (now_s := time.monotonic()) >= self._ends_s:
+            self._earlier_cpu_s = self.cpu_s
+            turn_s = Slices._last_turn_s = max(Slices._last_turn_s, now_s - SLICE_S) + SLICE_S / _SHARE
+            gevent.sleep(turn_s - now_s)
+            self._begin(min(SLICE_S + (time.monotonic() - turn_s) * _SHARE, _LONGEST_SLICE_S))
+
+    def _begin(self, length_s: float) -> None:
+        self._ends_s, self._began_cpu_s = time.monotonic() + length_s, time.thread_time()
+
+
+@contextlib.contextmanager
+def in_slices() -> Iterator[None]:
+    """The context, or the decorator, for answering one request that changes nothing."""
+    token = _answer_by_s.set(time.monotonic() + PATIENCE_S)
+    try:
+        with yielding_to(Slices().pause_if_due):
+            yield
+    finally:
+        _answer_by_s.reset(token)
+
+
+@dataclass(slots=True)
+class _Result:
+    value: object = None
+    inputs: object = None
+    #: The greenlet that computes the next value. It is false once it has ended.
+    job: Any = None
+    awaited_until_s: float | None = None
+    fresh_until_s: float = 0.0
+
+
+class BackgroundResults:
+    """The latest results of slow computations on one run. Nothing is computed unless somebody asks."""
+
+    def __init__(self) -> None:
+        self._results: dict[Hashable, _Result] = {}
+
+    def get(self, key: Hashable, inputs: object, compute: Callable[[], T], *, is_incremental: bool = False) -> T | None:
+        """Return the latest result of `compute`, or None if there is none yet. It is renewed if `inputs` have changed.
+
+        The longer it took, the later it is renewed, unless it `is_incremental` and so will be quick next time.
+        """
+        result = self._results.setdefault(key, _Result())
+        if not result.job and inputs != result.inputs and (is_incremental or time.monotonic() >= result.fresh_until_s):
+            result.inputs, result.awaited_until_s = inputs, _answer_by_s.get()
+            result.job = gevent.spawn(_renew, result, compute)
+        if result.job:
+            until_s = result.awaited_until_s
+            result.job.join(None if until_s is None else max(0.0, until_s - time.monotonic()))
+        return cast("T | None", result.value)
+
+    def cancel(self) -> None:
+        gevent.killall([result.job for result in self._results.values() if result.job], block=False)
+
+
+def _renew(result: _Result, compute: Callable[[], object]) -> None:
+    slices = Slices()
+    try:
+        with yielding_to(slices.pause_if_due):
+            result.value = compute()
+    except Exception:  # an error that ends a greenlet would count against the test
+        logger.exception("internal error in the web UI")
+    result.fresh_until_s = time.monotonic() + slices.cpu_s / _REPEAT_SHARE
