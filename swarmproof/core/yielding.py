@@ -8,11 +8,16 @@ except through `interruptible`.
 """
 
 import contextlib
+import heapq
 from collections.abc import Callable, Iterable, Iterator, Mapping, MappingView
 from contextvars import ContextVar
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 T = TypeVar("T")
+_Tuple = TypeVar("_Tuple", bound=tuple[Any, ...])
+
+#: Sorting so many tuples takes a few milliseconds.
+_SORTED_AT_ONCE: Final = 5_000
 
 _pause: Final = ContextVar[Callable[[], None] | None]("pause", default=None)
 
@@ -38,6 +43,14 @@ def interruptible(items: Iterable[T]) -> Iterable[T]:
     if not (pause := _pause.get()):
         return items
     return _with_pauses(list(items) if isinstance(items, Mapping | MappingView | set) else items, pause)
+
+
+def interruptible_sort(items: list[_Tuple]) -> list[_Tuple]:
+    """Return `sorted(items)`, with points in between."""
+    if not _pause.get() or len(items) <= _SORTED_AT_ONCE:
+        return sorted(items)
+    firsts = interruptible(range(0, len(items), _SORTED_AT_ONCE))
+    return list(interruptible(heapq.merge(*(sorted(items[first : first + _SORTED_AT_ONCE]) for first in firsts))))
 
 
 def _with_pauses(items: Iterable[T], pause: Callable[[], None]) -> Iterator[T]:

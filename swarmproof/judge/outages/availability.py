@@ -8,7 +8,7 @@ from itertools import accumulate
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
-from swarmproof.core.yielding import give_way, interruptible
+from swarmproof.core.yielding import give_way, interruptible, interruptible_sort
 from swarmproof.judge.outages import old_seconds
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
@@ -113,7 +113,7 @@ def _coalesced(bursts: _Bursts) -> _Bursts:
     """Join the bursts that overlap or nearly touch, within each second."""
     found: _Bursts = []
     begin_s, end_s, total = -1.0, -math.inf, 0.0
-    for first_s, last_s, count in interruptible(sorted(bursts)):
+    for first_s, last_s, count in interruptible(interruptible_sort(bursts)):
         if last_s > end_s:
             if first_s > end_s + TOUCHING_S or int(first_s) > begin_s:
                 found.append((begin_s, end_s, total))
@@ -268,25 +268,34 @@ class Availability(Timeline):
         others: list[Burst] = []
         coalesced = 0
         for name in interruptible(names):
-            if latency.has_bursts:
-                bursts = list(interruptible(bursts_without_ages(latency, name)))
-            else:
-                bursts = list(old_seconds.bursts_of(latency, name, history))
-            failed = [burst for burst in bursts if burst.ending in _FAILING]
-            others += failed
-            # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
-            failing = {int(burst.first_ended_s) for burst in failed} if latency.histogram(name).total else set()
-            for burst in interruptible(bursts) if name in requests else ():
+            bursts = (
+                bursts_without_ages(latency, name)
+                if latency.has_bursts
+                else old_seconds.bursts_of(latency, name, history)
+            )
+            sends: _Bursts = []
+            failing: set[int] = set()
+            for burst in interruptible(bursts):  # a list of them would cause full garbage collections
                 ending, count, first_s, last_s, first_sent_s, _ = burst
-                if ending == Ending.SUCCEEDED or (ending == Ending.UNTIMED and int(first_s) not in failing):
+                if ending in _FAILING:
+                    others.append(burst)
+                    failing.add(int(first_s))
+                if name not in requests:
+                    continue
+                if ending == Ending.SUCCEEDED:
                     successes.append((first_s, last_s, count))
+                elif ending == Ending.UNTIMED:
+                    sends.append((first_s, last_s, count))
                 elif ending == Ending.WITHDRAWN:
                     successes.append((first_s, last_s, -count))
                 if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
                     others.append(burst)
+            # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
+            is_timed = latency.histogram(name).total
+            successes += [send for send in sends if not (is_timed and int(send[0]) in failing)]
             if len(successes) > 2 * coalesced + _MANY:  # keeps many names together as small as one
                 coalesced = len(successes := _coalesced(successes))
-        return sorted(successes), others
+        return interruptible_sort(successes), others
 
     def _cut_off(self, bursts: Iterable[Burst], cutoff_s: float, stalled_s: float) -> Iterator[Burst]:
         """Replace the successes after `cutoff_s` by abandoned requests if they were overdue by then, or drop them."""

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.core.yielding import interruptible
+from swarmproof.core.yielding import give_way, interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, count_of
 from swarmproof.judge.outages.baseline import LUCK
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, RELAPSE_S
@@ -80,7 +80,7 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
             for confirmed in _confirmed(latency, outage, set(pools[outage.name]) - explained):
                 (suspicions if confirmed.is_suspicion else found).append(confirmed)
     # Users that fail or wait at one step do not send the next.
-    gaps = [(name, gap) for name, gap in gaps if not any(_accounts_for(outage, gap) for outage in found)]
+    gaps = [(name, gap) for name, gap in interruptible(gaps) if not any(_accounts_for(outage, gap) for outage in found)]
     found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
     for name, gap in interruptible(gaps):
         found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
@@ -198,6 +198,7 @@ def _given_up(name: str, line: Availability, demand: Demand) -> Iterator[Inciden
 
 def _merge_into(found: list[Incident], incident: Incident) -> bool:
     """Widen an outage that nearly contains this incident, and return whether there is one."""
+    give_way()
     for place, other in enumerate(found):
         # One that ended shows more than one that did not.
         if other.has_ended >= incident.has_ended and incident.lies_within(other.begin_s, other.end_s, HANGS_S):

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK
 from swarmproof.records.measurements.bursts import Ending
@@ -200,7 +201,7 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
     ended = (other for other in (*outages, *others) if other.has_ended and other.symptom != STALLED)
     witnesses = heapq.nlargest(_MAX_WITNESSES, ended, key=lambda other: (other.at_least_s, -other.length_s))
     found = []
-    for outage in outages:
+    for outage in interruptible(outages):
         late_s = GAP_S * (outage.symptom == HUNG and outage.has_ended)  # held requests are answered one by one
         shared = [other for other in witnesses if outage.lies_within(other.begin_s - GAP_S, other.end_s + late_s, 0)]
         is_bounded = any(outage.has_ended or not other.is_partial for other in shared)

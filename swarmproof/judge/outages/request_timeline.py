@@ -6,7 +6,7 @@ clock, and `first` and `stop` are whole seconds, from `first` to before `stop`.
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
@@ -40,12 +40,14 @@ class Timeline:
     @cached_property
     def seconds(self) -> dict[int, Counts]:
         """Every second in which a request ended or was cancelled, in order."""
-        seconds: dict[int, list[float]] = defaultdict(lambda: [0.0, 0.0])
+        successes, failures = defaultdict[int, float](float), defaultdict[int, float](float)
         for at_s, ok, failed in interruptible(self._dated_counts()):
-            seconds[at_s][0] += ok
-            seconds[at_s][1] += failed
-        in_order = interruptible(sorted(seconds.items()))
-        return {at_s: Counts(round(ok), round(failed)) for at_s, (ok, failed) in in_order}
+            successes[at_s] += ok
+            failures[at_s] += failed
+        shared = cache(Counts)  # an object for each second would cause full garbage collections
+        return {
+            at_s: shared(round(successes[at_s]), round(failures[at_s])) for at_s in interruptible(sorted(successes))
+        }
 
     def _dated_counts(self) -> Iterator[tuple[int, float, float]]:
         requests = set(self.request_names)
