@@ -35,6 +35,8 @@ class _Copy:
     original: bytes
     #: From 0 to 1.
     phase: float
+    #: When its latest report is sent.
+    report_due_s: float = 0.0
 
 
 class Replay:
@@ -84,7 +86,10 @@ class Replay:
         if kind == "stats" and not data["user_count"]:  # delayed, it would withdraw the users that have started since
             spread_s = 0.0
         for copy in self._copies[identity]:
-            heapq.heappush(self._due, (now_s + copy.phase * spread_s, next(self._order), copy, message))
+            due_s = now_s + copy.phase * spread_s
+            if kind == "stats":  # each continues the files of the one before, and a real connection keeps their order
+                due_s = copy.report_due_s = max(due_s, copy.report_due_s)
+            heapq.heappush(self._due, (due_s, next(self._order), copy, message))
 
     def _connect(self, identity: bytes, number: int) -> _Copy:
         copy = _Copy(self._context.socket(zmq.DEALER), b"replay-%04d" % number, identity, number / self._copies_each)
