@@ -84,6 +84,8 @@ def _on_init(environment: Any, **_: Any) -> None:
 def _secure(socket: Any) -> None:
     key = usable_key()
     if socket.type == zmq.ROUTER:
+        # Otherwise ZeroMQ ignores a worker that reconnects while its old connection is open. The key is checked first.
+        socket.router_handover = True
         _serve(socket, key)
     elif key:
         secure_worker(socket, key)

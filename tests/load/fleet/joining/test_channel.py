@@ -99,6 +99,23 @@ def test_a_peer_without_the_key_gets_and_sends_nothing(fleet, key):
     assert_excluded(fleet, key)
 
 
+def test_only_a_peer_with_the_key_takes_over_an_open_connection(fleet):
+    def is_answered(peer):
+        peer.send(msgpack.dumps(("heartbeat", {"state": "running"}, "stranger")))
+        return peer.poll(WITHIN_S * 1000) and peer.recv()
+
+    with worker_socket(fleet.at, KEY) as old, worker_socket(fleet.at, KEY) as new:
+        old.identity = new.identity = b"stranger"
+        old.reconnect_ivl = -1
+        old.connect(f"tcp://{fleet.at}")
+        assert is_answered(old)
+        for key in (None, OTHER_KEY, KEY):
+            assert_excluded(fleet, key)
+            assert is_answered(old)
+        new.connect(f"tcp://{fleet.at}")
+        assert is_answered(new)
+
+
 def test_another_version_is_named_on_both_sides(fleet, monkeypatch):
     monkeypatch.setattr(download, "version_of", lambda _: "0.0.7")
     offer, archive = fetch(fleet.at, KEY)
