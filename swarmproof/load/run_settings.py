@@ -24,6 +24,11 @@ class RunSettings:
     master_network: str = ""
     #: The value of `--users`, which Locust does not pass on.
     users: int | None = None
+    #: These count a recorded test's rounds of spawn jobs, and those among them that were steps of a ramp.
+    job: int = 0
+    ramp_step: int = 0
+    #: By worker and class, the ended users of workers that have left, which it keeps in the account of the load.
+    inherited_users: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     #: A plan's `warm_up`.
     warm_up_s: float = 0.0
     #: True during that time, and with `--reset-stats` until all users are spawned.

@@ -164,8 +164,12 @@ class LoadInfo(JsonRecord):
     returned_workers: Sequence[str] = ()
     #: Whether workers were lost, and none was left at the end of the load.
     lost_last_worker: bool = False
-    #: If the workers changed: each monotonic second from which the master asked for another number of users, with it.
+    #: If the workers changed: from which monotonic second, for which class, and for how many users the test asked.
+    asked_users: Sequence[tuple[int, str, int]] = ()
+    #: The same for all classes together, at each step of a ramp. Release 0.4.0 recorded only this.
     planned_users: Sequence[tuple[int, int]] = ()
+    #: By class, the users of silent workers that others started again. They may have finished during the silence.
+    restarted_users: Sequence[tuple[str, int]] = ()
     #: The first and last seconds of the periods in which a worker was silent. Earlier releases did not record them.
     worker_absences: Sequence[tuple[int, int]] = ()
     #: Remote workers whose last operations are in no file of the run, because they are lost or still running.

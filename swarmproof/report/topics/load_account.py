@@ -30,7 +30,7 @@ _MAX_POINTS: Final = 1000
 
 def _account(contents: Contents) -> tuple[list[ClassLoad], list[WorkerLoad]]:
     latency = contents.with_warm_up or contents.latency
-    return classes_of(latency), workers_of(latency, contents.info.load)
+    return classes_of(latency, contents.info.load), workers_of(latency, contents.info.load)
 
 
 def load_summary(contents: Contents) -> str:
@@ -104,7 +104,7 @@ def user_series(contents: Contents, zero_s: float) -> list[dict[str, Any]]:
     """Return the users of each class that were `asked` for and `running`, at the times `t` after `zero_s`."""
     series, end_s = [], contents.info.load.end_ns / 1e9 if contents.info.load.end_ns else math.inf
     for user_class in _account(contents)[0]:
-        asked, running = user_class.recorded.asked, user_class.recorded.running
+        asked, running = user_class.asked_by_second, user_class.recorded.running
         if user_class.asked:
             seconds = _sampled([second for second in sorted(asked) if zero_s - 1 < second < end_s], asked - running)
             values = {"asked": [asked[at_s] for at_s in seconds], "running": [running[at_s] for at_s in seconds]}

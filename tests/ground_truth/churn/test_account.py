@@ -9,7 +9,6 @@ import pytest
 from swarmproof.judge import judge
 from swarmproof.judge.checks.load.deviations import user_deviations
 from swarmproof.judge.observations.tolerances import parse_tolerance
-from swarmproof.load.fleet.distributed.rebalancing import compensated
 from swarmproof.load.timing.arrivals import Share
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo
@@ -71,13 +70,6 @@ def test_the_tolerance_takes_no_subject() -> None:
         parse_tolerance("lost-workers{2}")
 
 
-@pytest.mark.parametrize("kept", [0, 1, 6, 12])
-def test_reachable_workers_make_up_for_one_that_cannot_be_told(kept: int) -> None:
-    assigned = compensated({worker: {"A": 4} for worker in "abc"}, {"a": {"A": kept}})
-    assert assigned.keys() == {"b", "c"}
-    assert sum(counts["A"] for counts in assigned.values()) + kept == 12
-
-
 @pytest.mark.parametrize("part", [1.0, 0.5, 2 / 3, 0.999])
 def test_workers_divide_their_part_of_the_arrivals(part: float) -> None:
     owners = sum(Share(0, index, 3, part).includes(np.arange(3000)).astype(int) for index in range(-1, 3))
@@ -100,5 +92,5 @@ def test_workers_divide_their_part_of_the_arrivals(part: float) -> None:
 def test_deviations_from_the_plan(changes: dict[int, int], waiting: dict[int, int], expected: list) -> None:
     asked = Counter(dict.fromkeys(range(100, 106), 5) | dict.fromkeys(range(106, 131), 10) | changes)
     load = LoadInfo(planned_users=[(100, 5), (105, 10)], end_ns=130 * 10**9)
-    found = user_deviations([ClassAccount(asked, waiting=Counter(waiting))], load)
+    found = user_deviations({"Visitor": ClassAccount(asked, waiting=Counter(waiting))}, load)
     assert [(row.is_excess, row.users, row.seconds) for row in found] == expected

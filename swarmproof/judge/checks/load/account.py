@@ -2,11 +2,11 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.checks.load.deviations import surplus_arrivals, user_deviations
+from swarmproof.judge.checks.load.deviations import asked_by_second, surplus_arrivals, user_deviations
 from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
@@ -26,11 +26,16 @@ class ClassLoad:
     failed: int
     #: Its users only held their connections.
     is_holding: bool = False
+    load: LoadInfo = field(default_factory=LoadInfo)
+
+    @cached_property
+    def asked_by_second(self) -> Counter[int]:
+        return asked_by_second(self.name, self.recorded, self.load)
 
     @property
     def asked(self) -> int:
         """The highest number of users that were asked for."""
-        return max(self.recorded.asked.values(), default=0)
+        return max(self.asked_by_second.values(), default=0)
 
     @property
     def tasks_run(self) -> dict[str, int]:
@@ -94,7 +99,8 @@ class ClassLoad:
             at_end = missing
             missing = min(missing + ended[second], max(0, asked - recorded.running[second]))
             missing_seconds += missing
-        return max(missing_seconds / recorded.asked.total(), max(at_end, missing) / self.asked) if self.asked else 0.0
+        total = self.asked_by_second.total()
+        return max(missing_seconds / total, max(at_end, missing) / self.asked) if total else 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,13 +118,17 @@ class WorkerLoad:
         return self.held is not None and self.held >= self.counted
 
 
-def classes_of(latency: LatencyStore) -> list[ClassLoad]:
-    """Return the user classes by name; none for a run of a release up to 0.3.0."""
+def classes_of(latency: LatencyStore, load: LoadInfo | None = None) -> list[ClassLoad]:
+    """Return the user classes by name; none for a run of a release up to 0.3.0.
+
+    Without `load`, the users that were asked for are taken to be those that the workers were given.
+    """
     evidence, holding, classes = latency.evidence, holding_classes(latency), []
     for name, recorded in sorted(evidence.load.classes.items()):
         rows = [counts for row, counts in recorded.requests.items() if evidence.role_of(row) is not Role.CONNECT]
         succeeded, failed = sum(row[OK] for row in rows), sum(row[FAILED] + row[UNKNOWN] for row in rows)
-        classes.append(ClassLoad(name, recorded, succeeded, failed + recorded.raised_calls, name in holding))
+        failed += recorded.raised_calls
+        classes.append(ClassLoad(name, recorded, succeeded, failed, name in holding, load or LoadInfo()))
     return classes
 
 
@@ -132,7 +142,7 @@ def workers_of(latency: LatencyStore, load: LoadInfo) -> list[WorkerLoad]:
 
 def peak_users(classes: Iterable[ClassLoad]) -> int:
     """Return the highest number of users that were asked for at one time."""
-    return max(sum((user_class.recorded.asked for user_class in classes), Counter[int]()).values(), default=0)
+    return max(sum((user_class.asked_by_second for user_class in classes), Counter[int]()).values(), default=0)
 
 
 def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
@@ -157,7 +167,9 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
         "gave up": sum(user_class.gave_up.total() for user_class in active),
     }
     parts = [text, *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number)]
-    parts += map(str, user_deviations([user_class.recorded for user_class in classes], load))
+    parts += map(str, user_deviations({user_class.name: user_class.recorded for user_class in classes}, load))
+    if restarted := sum(count for _, count in load.restarted_users):
+        parts.append(f"{plural(restarted, 'user')} of silent workers started again")
     if surplus := surplus_arrivals(load):
         parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
     working = (row for row in active if row.has_run_tasks and not row.is_holding)

@@ -54,9 +54,9 @@ def assess(case: Case) -> Assessment | None:
     if not case.info.load:
         return None
     latency = case.latency or LatencyStore()
-    classes, workers = classes_of(latency), workers_of(latency, case.info.load)
+    classes, workers = classes_of(latency, case.info.load), workers_of(latency, case.info.load)
     nodes = Nodes(case, classes)
-    deviations = list(user_deviations([user_class.recorded for user_class in classes], case.info.load))
+    deviations = list(user_deviations(latency.evidence.load.classes, case.info.load))
     observations = (
         *_of_workers(case, workers),
         *map(_of_deviation, deviations),
@@ -80,7 +80,7 @@ def assess(case: Case) -> Assessment | None:
         [Finding.of(NAME, VALID, summary)],
         {**evidence, "node_names": nodes.names} if nodes.names else evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
-        not_checked=(*_never_ran(classes), *nodes.unchecked()),
+        not_checked=(*_never_ran(classes), *_restarted(case), *nodes.unchecked()),
         observations=observations,
     )
 
@@ -99,7 +99,8 @@ def _of_workers(case: Case, workers: Sequence[WorkerLoad]) -> Iterator[Observati
 
 def _of_deviation(deviation: Deviation) -> Observation:
     kind = DIFFERENT_LOAD if deviation.share > MAX_MISSING_SHARE else UNEVEN_LOAD
-    text = f"the records show {deviation}, which is {deviation.share:.1%} of the load"
+    whose = f"{deviation.classes[0]}'s" if deviation.classes else "the"
+    text = f"the records show {deviation}, which is {deviation.share:.1%} of {whose} load"
     return Observation(kind, "", text, deviation.first_s * NS_PER_S, (deviation.last_s + 1) * NS_PER_S)
 
 
@@ -150,6 +151,11 @@ def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
             yield f"the tasks of {user_class.name}: they reported no request"
         if names := [name for name, count in user_class.tasks_run.items() if not count]:
             yield f"the tasks of {user_class.name} that never ran: {name_some(names, _TASKS_NAMED)}"
+
+
+def _restarted(case: Case) -> Iterator[str]:
+    if users := [plural(count, f"{name} user") for name, count in case.info.load.restarted_users]:
+        yield f"whether users of silent workers had finished before others started them again: {name_some(users)}"
 
 
 def _figures(user_class: ClassLoad) -> dict[str, Any]:

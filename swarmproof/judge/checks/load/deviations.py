@@ -1,11 +1,12 @@
-"""Compares the load in the workers' records with what their master asked for."""
+"""Compares the load in the workers' records with what the test asked for."""
 
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.load_account import ClassAccount
@@ -25,47 +26,93 @@ class Deviation:
     #: The largest difference.
     users: int
     seconds: int
-    #: Of the users that were asked for, summed over the seconds of the run.
+    #: Of the users that were asked for, summed over the seconds of the run, in the class where this is largest.
     share: float
     #: Of the monotonic clock.
     first_s: int
     last_s: int
+    #: The classes that differed, by falling share. Empty if the test has only one, or was not recorded by class.
+    classes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return f"up to {plural(self.users, 'user')} too {'many' if self.is_excess else 'few'} for {self.seconds} s"
+        users = plural(self.users, "user") + (f" of {name_some(self.classes)}" if self.classes else "")
+        return f"up to {users} too {'many' if self.is_excess else 'few'} for {self.seconds} s"
 
 
-def user_deviations(classes: Sequence[ClassAccount], load: LoadInfo) -> Iterator[Deviation]:
+class _Plan:
+    """The users that a test asked for. Each of `steps` has a second, and the number from then on."""
+
+    def __init__(self, steps: Sequence[tuple[int, int]], end_s: int) -> None:
+        self._times = [min(second, end_s) for second, _ in steps] + [end_s]
+        self._levels = [0, *(users for _, users in steps), 0]
+
+    def at(self, second: int) -> int:
+        return self._levels[bisect_right(self._times, second)]
+
+    def near(self, second: int) -> list[int]:
+        """Return the numbers that workers may rightly have in this second."""
+        return self._levels[bisect_right(self._times, second - _BLUR_S) : bisect_right(self._times, second + 1) + 1]
+
+    def difference(self, second: int, users: int) -> int:
+        near = self.near(second)
+        return users - min(max(users, min(near)), max(near))
+
+
+def _steps_of(name: str, load: LoadInfo) -> list[tuple[int, int]]:
+    return [(second, users) for second, user_class, users in load.asked_users if user_class == name]
+
+
+def asked_by_second(name: str, account: ClassAccount, load: LoadInfo) -> Counter[int]:
+    """Return the users that the test asked of a class. Unless the workers changed, their records show that."""
+    if not (load.end_ns and (steps := _steps_of(name, load))):
+        return account.asked
+    end_s = load.end_ns // NS_PER_S + 1
+    plan = _Plan(steps, end_s)
+    return Counter({second: plan.at(second) for second in range(min(account.asked, default=steps[0][0]), end_s)})
+
+
+def user_deviations(classes: Mapping[str, ClassAccount], load: LoadInfo) -> Iterator[Deviation]:
     """Yield the shortfall and the excess, if any. Users that ended by themselves are counted elsewhere."""
-    assigned = sum((account.asked for account in classes), Counter[int]())
-    differences, total = _differences(assigned, load)
-    for account in classes:
-        differences.subtract(account.waiting)
+    compared = list(_compare(classes, load))
     for sign in (-1, 1):
-        found = {second: sign * users for second, users in differences.items() if sign * users > 0}
-        # In a single second, a user that moves can be counted by both workers, or by neither.
-        if found := {second: users for second, users in found.items() if second - 1 in found or second + 1 in found}:
-            share = sum(found.values()) / max(1, total)
-            yield Deviation(sign > 0, max(found.values()), len(found), share, min(found), max(found))
+        users, shares = Counter[int](), dict[str, float]()
+        for name, differences, total in compared:
+            found = {second: sign * count for second, count in differences.items() if sign * count > 0}
+            # In a single second, a user that moves can be counted by both workers, or by neither.
+            if found := {at_s: count for at_s, count in found.items() if at_s - 1 in found or at_s + 1 in found}:
+                users.update(found)
+                shares[name] = sum(found.values()) / max(1, total)
+        if users:
+            names = tuple(sorted(shares, key=shares.__getitem__, reverse=True)) if compared[1:] else ()
+            share = max(shares.values())
+            yield Deviation(sign > 0, max(users.values()), len(users), share, min(users), max(users), names)
 
 
-def _differences(assigned: Counter[int], load: LoadInfo) -> tuple[Counter[int], int]:
-    """Return by second how many users the workers had beyond the plan, and the sum of the plan."""
-    differences, total = Counter[int](), 0
-    if not (load.planned_users and load.end_ns and assigned):
-        return differences, assigned.total()
+def _compare(classes: Mapping[str, ClassAccount], load: LoadInfo) -> Iterator[tuple[str, Counter[int], int]]:
+    """Yield each class's name, by second how many users it had beyond its plan, and the sum of that plan."""
+    whole = ClassAccount(
+        asked=sum((account.asked for account in classes.values()), Counter[int]()),
+        waiting=sum((account.waiting for account in classes.values()), Counter[int]()),
+    )
+    if not ((steps := load.planned_users) and load.end_ns and whole.asked):
+        yield "", Counter({second: -users for second, users in whole.waiting.items()}), whole.asked.total()
+        return
     end_s = load.end_ns // NS_PER_S
-    times = [min(second, end_s) for second, _ in load.planned_users] + [end_s]
-    levels = [0, *(users for _, users in load.planned_users), 0]
-    has_started = False
-    for second in range(min(assigned), max(end_s, max(assigned) + 1)):
-        total += levels[bisect_right(times, second)]
-        near = levels[bisect_right(times, second - _BLUR_S) : bisect_right(times, second + 1) + 1]
-        # Workers begin one by one, each after its listeners of `test_start`.
-        has_started |= bool(load.lost_workers) or assigned[second] >= min(near) > 0
-        if has_started:
-            differences[second] = assigned[second] - min(max(assigned[second], min(near)), max(near))
-    return differences, total
+    seconds, plan = range(min(whole.asked), max(end_s, max(whole.asked) + 1)), _Plan(steps, end_s)
+    # Workers begin one by one, each after its listeners of `test_start`.
+    complete = (second for second in seconds if load.lost_workers or whole.asked[second] >= min(plan.near(second)) > 0)
+    first_s = next(complete, seconds.start)
+    parts = [("", whole, plan)]
+    if asked := {name for _, name, _ in load.asked_users}:
+        names = sorted(asked | classes.keys())
+        parts = [(name, classes.get(name, ClassAccount()), _Plan(_steps_of(name, load), end_s)) for name in names]
+    for name, account, plan in parts:
+        until_s = seconds.stop
+        if account.started == account.ends.total() >= plan.at(end_s - 1) > 0:  # no user is left that could be missing
+            until_s = min(until_s, max(steps[-1][0], *(end.second for end in account.ends)))
+        differences = Counter({at_s: plan.difference(at_s, account.asked[at_s]) for at_s in range(first_s, until_s)})
+        differences.subtract(account.waiting)
+        yield name, differences, sum(map(plan.at, seconds))
 
 
 def surplus_arrivals(load: LoadInfo) -> int:

@@ -12,9 +12,9 @@ from locust.runners import STATE_MISSING, MasterRunner
 
 from swarmproof.core.intervals import joined
 from swarmproof.load.fleet.distributed.rebalancing import Rebalancer
+from swarmproof.load.fleet.distributed.worker_slots import SLOTS
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership import heartbeats
-from swarmproof.load.locust_adapter.membership.dispatch import Dispatch
 from swarmproof.load.locust_adapter.membership.last_worker import LastWorker
 from swarmproof.records.run.load_info import LoadInfo
 
@@ -33,7 +33,8 @@ class LostWorkers:
         self._watcher: Any = None
         self._is_master = isinstance(runner, MasterRunner)
         if self._is_master:
-            self._dispatch = Dispatch(runner)
+            runner.register_message(SLOTS, self._on_users_ended)
+            runner.environment.events.worker_report.add_listener(self._on_report)
             prepend_listener(runner.environment.events.test_stopping, self._stop_watching)
         self.start()
 
@@ -45,17 +46,24 @@ class LostWorkers:
         self._on_disk: set[str] = set()
         self._members: set[str] = set()  # not silent, or silent with their users
         self._exits_at: dict[str, float] = {}
-        self._planned_users: dict[int, int] = {}
+        self._rebalancer: Rebalancer | None = None
         self._absences: list[tuple[int, int]] = []
         self._stopped_s = 0.0
-        self._has_changed = self._is_settled = False
+        self._is_settled = False
 
     def watch(self) -> None:
         """Follow the workers and rebalance their users until the test stops."""
         if self._is_master:
-            self._rebalancer = Rebalancer(self._runner, self._dispatch)
-            self._dispatch.is_deferring = True
+            self._rebalancer = Rebalancer(self._runner)
             self._watcher = self._runner.greenlet.spawn(self._look_forever)
+
+    def _on_users_ended(self, msg: Any, **_: Any) -> None:
+        if self._rebalancer:
+            self._rebalancer.note_ended(msg.node_id, msg.data)
+
+    def _on_report(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
+        if self._rebalancer and SLOTS in data:
+            self._rebalancer.note_report(client_id, data[SLOTS])
 
     @cached_property
     def _last(self) -> LastWorker:
@@ -97,12 +105,9 @@ class LostWorkers:
             self._last.deliver()
         if absent := [*silent, *filter(None, [self._last.node])]:
             self._note_absence(time.monotonic(), max(map(heartbeats.silence_s, absent)))
-        members = {node.id for node in (*heard, *silent)}
-        self._has_changed |= bool(self._members) and members != self._members
-        self._members = members
-        if (users := self._dispatch.users) != next(reversed(self._planned_users.values()), 0):
-            self._planned_users[int(time.monotonic())] = users
-        self._rebalancer.update(heard, silent)
+        self._members = {node.id for node in (*heard, *silent)}
+        if self._rebalancer:
+            self._rebalancer.update(heard, silent)
         return bool(heard) or not absent or max(map(heartbeats.exits_in_s, absent)) > 0
 
     def note_return(self, worker: str) -> None:
@@ -121,7 +126,7 @@ class LostWorkers:
         if self._watcher is None:
             return
         self._watcher.kill(block=False)
-        self._watcher, self._dispatch.is_deferring, self._stopped_s = None, False, time.monotonic()
+        self._watcher, self._stopped_s = None, time.monotonic()
         self._last.discard()
         nodes = list(self._runner.clients.all)
         self._members = {node.id for node in nodes if node.state != STATE_MISSING}
@@ -152,9 +157,8 @@ class LostWorkers:
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json."""
         workers = LoadInfo(lost_workers=sorted(self.lost), returned_workers=sorted(self.returned - self.lost))
-        if self._has_changed or self.lost or self.returned:
-            workers |= LoadInfo(
-                planned_users=list(self._planned_users.items()),
+        if self._rebalancer and (self._rebalancer.has_changed or self.lost or self.returned):
+            workers |= self._rebalancer.load_info() | LoadInfo(
                 worker_absences=list(self._absences),
                 lost_last_worker=bool(self.lost) and self._members <= self.lost,
             )

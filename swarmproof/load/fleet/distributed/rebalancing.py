@@ -1,4 +1,4 @@
-"""Keeps the number of users constant while workers leave, fall silent, return and join.
+"""Keeps the users of each class constant while workers leave, fall silent, return and join.
 
 A silent worker may only be cut off from the master, and then its users go on. It cannot stop them either, because a
 stalled master looks the same to it. So it keeps its users until its connection closes, or it has exited for lack of
@@ -6,53 +6,146 @@ heartbeats.
 """
 
 import logging
+import time
+from collections import Counter
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
-from locust.runners import STATE_MISSING
+from locust.runners import STATE_MISSING, STATE_RUNNING
 
+from swarmproof.load.fleet.distributed.placement import Placement
+from swarmproof.load.fleet.distributed.worker_slots import SlotReport
 from swarmproof.load.locust_adapter.membership.dispatch import Assignment, Dispatch
 from swarmproof.load.locust_adapter.membership.heartbeats import exits_in_s, is_connected
+from swarmproof.load.run_settings import RunSettings
+from swarmproof.records.run.load_info import LoadInfo
 
 logger = logging.getLogger("swarmproof.fleet")
 
 
-class Rebalancer:
-    """Assigns the users of one test, in the master."""
+@dataclass(slots=True)
+class _Job:
+    """The last spawn job that a worker was sent."""
 
-    def __init__(self, runner: Any, dispatch: Dispatch) -> None:
-        self._runner, self._dispatch = runner, dispatch
-        self._replaced: set[str] = set()
-        #: The silent workers that the last assignment allowed for; None until users have been moved.
-        self._unreachable: set[str] | None = None
+    number: int
+    slots: Counter[str]
+    inherited: Counter[str]
+    #: Whether the worker has since sent a report without having the job.
+    is_overdue: bool = False
+
+
+class Rebalancer:
+    """Sends the workers of one test their users, in the master. Create it during `test_start`."""
+
+    def __init__(self, runner: Any) -> None:
+        self._runner, self._dispatch = runner, Dispatch(runner, self._on_step)
+        self._placement = Placement({user.__name__ for user in runner.user_classes if user.fixed_count})
+        self._jobs: dict[str, _Job] = {}
+        self._job_number = self._ramp_step = 0
+        self._missed_job: set[str] = set()
+        self._newcomers: set[str] = set()  # they have not been given an even part yet
+        self._asked: dict[tuple[int, str], int] = {}
+        self._totals: dict[int, int] = {}
+        self._restarted: Counter[str] = Counter()
+        #: Whether the workers' users may have differed from those that the test asked for.
+        self.has_changed = False
 
     def update(self, heard: Sequence[Any], silent: Sequence[Any]) -> None:
         """Move users if the workers have changed. The arguments are Locust's `WorkerNode`s."""
-        dispatch, kept = self._dispatch, {}
-        for node in heard:
-            if node.id in self._replaced:
-                self._replaced.remove(node.id)
-                dispatch.restore(node)
-        for node in (node for node in silent if node.state != STATE_MISSING):
-            if exits_in_s(node) > 0 and is_connected(self._runner, node):
-                kept[node.id] = node.user_classes_count
-            elif heard:
-                logger.warning("worker %s is gone; the others take its users", node.id)
-                self._replaced.add(node.id)
-                dispatch.remove(node)
-            else:  # Locust would end the test, although a worker can still return or join
-                node.user_classes_count = {}
-        if heard and dispatch.is_steady and (dispatch.has_changed or self._unreachable not in (None, set(kept))):
-            self._unreachable = set(kept)
-            dispatch.send(compensated(dispatch.take(), kept))
+        kept = [node for node in silent if self._keeps_users(node, has_successor=bool(heard))]
+        if not self._ramp_step:
+            return
+        placement, reachable = self._placement, {node.id for node in heard}
+        self._missed_job |= reachable - placement.shares.keys()
+        self._newcomers = (self._newcomers & reachable) | (reachable - self._jobs.keys())
+        has_moved = placement.set_workers(reachable, {node.id for node in kept})
+        if self._dispatch.is_custom:
+            if has_moved and heard:
+                placement.adopt(self._dispatch.deal_anew([*heard, *kept]))
+        elif self._newcomers and self._can_level(heard):
+            placement.level(self._newcomers)
+            self._newcomers, has_moved = set(), True
+        if has_moved or self._missed_job & reachable:
+            self.has_changed = True
+            self._send_changes(reachable)
 
+    def note_ended(self, worker: str, report: SlotReport) -> None:
+        if report["ramp_step"] == self._ramp_step:
+            self._placement.note_ended(worker, report["ended"])
 
-def compensated(assignment: Assignment, kept: Assignment) -> Assignment:
-    """Return the users of the reachable workers, such that each class has its total together with those in `kept`."""
-    reachable = {worker: dict(counts) for worker, counts in assignment.items() if worker not in kept}
-    for name in next(iter(reachable.values()), ()) if kept else ():
-        total = sum(counts.get(name, 0) for counts in assignment.values())
-        each, extra = divmod(max(0, total - sum(counts.get(name, 0) for counts in kept.values())), len(reachable))
-        for place, counts in enumerate(sorted(reachable.values(), key=lambda counts: -counts[name])):
-            counts[name] = each + (place < extra)
-    return reachable
+    def note_report(self, worker: str, report: SlotReport) -> None:
+        """A job can cross one of Locust's periodic reports. After two, it was lost with a broken connection."""
+        self.note_ended(worker, report)
+        if (job := self._jobs.get(worker)) and report["job"] < job.number:
+            if job.is_overdue:
+                self._missed_job.add(worker)
+            job.is_overdue = True
+
+    def load_info(self) -> LoadInfo:
+        return LoadInfo(
+            asked_users=[(second, name, users) for (second, name), users in self._asked.items()],
+            planned_users=list(self._totals.items()),
+            restarted_users=sorted(self._restarted.items()),
+        )
+
+    def _keeps_users(self, node: Any, *, has_successor: bool) -> bool:
+        """Return whether a silent worker keeps its slots, and declare it missing otherwise."""
+        if exits_in_s(node) > 0 and is_connected(self._runner, node):
+            return True
+        node.user_classes_count = {}
+        if not has_successor:  # Locust would end the test, although a worker can still return or join
+            return True
+        logger.warning("worker %s is gone; the others take its users, except those known to have ended", node.id)
+        node.state = STATE_MISSING
+        self._dispatch.remove_worker(node)
+        if share := self._placement.shares.get(node.id):
+            self._restarted += share.running
+        return False
+
+    def _can_level(self, heard: Sequence[Any]) -> bool:
+        """Running users stay while a ramp or a worker that has just died may yet fill the newcomers.
+
+        They also wait for the newcomers' listeners of `test_start`.
+        """
+        return (
+            self._runner.state == STATE_RUNNING
+            and all(node.state == STATE_RUNNING for node in heard if node.id in self._newcomers)
+            and all(is_connected(self._runner, node) for node in heard)
+        )
+
+    def _on_step(self, dealt: Assignment) -> Assignment:
+        placement, before, second = self._placement, self._placement.asked, int(time.monotonic())
+        placement.step(dealt, is_binding=self._dispatch.is_custom)
+        self._asked |= {(second, name): users for name, users in placement.asked.items() if users != before[name]}
+        self._totals[second] = placement.asked.total()
+        self._ramp_step += 1
+        self._begin_jobs()
+        return {worker: self._job_for(worker) for worker in placement.shares} or dealt  # Locust needs an entry
+
+    def _send_changes(self, workers: set[str]) -> None:
+        runner = self._runner
+        self._begin_jobs()
+        for worker in workers:
+            share, job = self._placement.shares[worker], self._jobs.get(worker)
+            if not job or worker in self._missed_job or (job.slots, job.inherited) != (share.slots, share.inherited):
+                self._dispatch.send(worker, self._job_for(worker))
+            if not job and runner.state == STATE_RUNNING:  # its users may wait for this event
+                runner.send_message("spawning_complete", {"user_count": runner.target_user_count}, worker)
+
+    def _begin_jobs(self) -> None:
+        self._job_number += 1
+        options, shares = self._runner.environment.parsed_options, self._placement.shares
+        replace(
+            RunSettings.of(options),
+            job=self._job_number,
+            ramp_step=self._ramp_step,
+            inherited_users={worker: dict(share.inherited) for worker, share in shares.items() if share.inherited},
+        ).store(options)
+
+    def _job_for(self, worker: str) -> dict[str, int]:
+        """Return a worker's slots for every class, and note that it is sent them."""
+        share = self._placement.shares[worker]
+        self._jobs[worker] = _Job(self._job_number, share.slots.copy(), share.inherited.copy())
+        self._missed_job.discard(worker)
+        return {name: share.slots[name] for name in self._placement.asked}

@@ -17,6 +17,7 @@ from swarmproof.load.fleet.distributed.loopback_targets import unreachable_ports
 from swarmproof.load.fleet.distributed.master_watch import MasterWatch
 from swarmproof.load.fleet.distributed.receipts import Receipts
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
+from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
 from swarmproof.load.fleet.load_control.planned_times import WARM
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.recording.generator_health import ProcessHealth
@@ -49,6 +50,7 @@ class Worker(RunExtension):
         self._health = ProcessHealth()
         self._master_watch = MasterWatch("")
         self._receipts = Receipts(environment.runner)
+        self._slots = WorkerSlots(environment, self.loading.census)
         clock_offsets.attach(environment.runner, lambda: self._process)
         environment.runner.register_message(RESEND, self._on_resend)
         environment.runner.register_message(WARM, self.end_planned_warm_up)
@@ -83,6 +85,7 @@ class Worker(RunExtension):
         self._health = ProcessHealth()
         self._master_watch = MasterWatch(settings.master_process)
         self.loading.start(directory, process)
+        self._slots.start()
         self._process, self._requests_before = process, self.environment.stats.total.num_requests
         hello = {
             "process": process,

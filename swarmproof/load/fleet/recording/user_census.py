@@ -4,6 +4,7 @@ import sys
 import time
 import traceback
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -33,7 +34,10 @@ class UserCensus:
     def __init__(self, environment: Any) -> None:
         self._environment = environment
         self._is_installed = self._is_loading = False
+        #: Gets the class of each user that ends by itself. It must not block.
+        self.on_end: Callable[[str], None] = lambda _: None
         self._asked: dict[str, int] = {}
+        self._kept_ended: Counter[str] = Counter()
         self._running: Counter[str] = Counter()
         self._task_runs: dict[str, defaultdict[str, TaskRuns]] = {}
         self._listed_classes: set[str] = set()
@@ -47,7 +51,20 @@ class UserCensus:
             watch_users(self._environment.runner, self._on_asked, self._on_user_start)
         self._asked = {user_class.__name__: 0 for user_class in self._environment.user_classes}
         self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
-        self._is_loading, self._next_second = True, _this_second()
+        self._is_loading, self._next_second, self._kept_ended = True, _this_second(), Counter()
+
+    def keep_ended(self, users: Counter[str]) -> None:
+        """From now on, count these users as asked for. Locust is not asked to run them, because they have ended."""
+        self._count_users(_this_second())
+        self._kept_ended = users
+
+    def surplus(self) -> Counter[str]:
+        """Return how many users Locust still has to stop, by class."""
+        return Counter(self._environment.runner.user_classes_count) - Counter(self._asked)
+
+    def unnoticed_ends(self) -> Counter[str]:
+        """Return how many users have just ended by themselves, so that gevent has not called their links yet."""
+        return (self._running & Counter(self._asked)) - Counter(self._environment.runner.user_classes_count)
 
     def report(self) -> None:
         """Pass the counts since the last call to the recorder."""
@@ -72,7 +89,8 @@ class UserCensus:
         for second in range(self._next_second, end_s) if self._is_loading else ():
             for class_name, asked in self._asked.items():
                 account = recorder.evidence.load.classes[class_name]
-                account.asked[second], account.running[second] = asked, self._running[class_name]
+                account.asked[second] = asked + self._kept_ended[class_name]
+                account.running[second] = self._running[class_name]
         self._next_second = end_s
 
     def _on_asked(self, counts: dict[str, int]) -> None:
@@ -102,6 +120,7 @@ class UserCensus:
         if self._running[class_name] < self._asked.get(class_name, 0):  # otherwise a ramp-down has stopped it
             end = life.end or _end_of(user, life, greenlet.exception)
             recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
+            self.on_end(class_name)
 
     def _list_tasks(self, user: Any) -> None:
         """The tasks are read when the first one begins, because `on_start` can choose them."""

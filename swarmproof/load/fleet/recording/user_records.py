@@ -37,14 +37,14 @@ class Loading:
         self._written: list[Delta] = []  # in the files, but not yet passed to `add`
         self._stopping_ns = 0
         self._destinations = Destinations()
-        self._census = UserCensus(environment)
+        self.census = UserCensus(environment)
 
     def start(self, directory: Path, process: str) -> None:
         """Start recording into the run directory `directory`, in files named after `process`."""
         self._stopping_ns = 0
         recorder.start(directory, process)
         failure_examples.start()
-        self._census.start()
+        self.census.start()
         if own_option(self._environment.parsed_options, "busy_poll", False):
             self.busy_poll.start()
         if is_planned(self._environment.parsed_options):
@@ -55,7 +55,7 @@ class Loading:
     def stopping(self, now_ns: int) -> None:
         """Note when the users were told to stop. Waiting after the stop timeout is not the server's latency."""
         self._stopping_ns = now_ns
-        self._census.stopping()
+        self.census.stopping()
         self._destinations.stop()
         recorder.latency.stopped_ns = now_ns + int((self._environment.stop_timeout or 0.0) * 1e9)
 
@@ -68,7 +68,7 @@ class Loading:
         yield from recorder.metrics.parts()
         yield
         self._destinations.report(recorder.evidence)
-        self._census.report()
+        self.census.report()
         self._write()
         yield
         self._add_up()

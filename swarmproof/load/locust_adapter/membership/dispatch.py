@@ -1,77 +1,95 @@
-"""Moves users between workers without a new ramp.
+"""Lets Locust's dispatcher decide how many users each class has, but not where they go when the workers change.
 
-Locust calls `start` for each change of its workers. That blocks the master's reader for up to a second, fires
-`spawning_complete` again, which can reset the statistics, and leaves a flag set that suppresses the next change.
+Locust would deal all users anew, from the classes of the latest stage alone. It would also call `start` again, which
+blocks the master's reader, fires `spawning_complete` and replaces the users that have ended.
 """
 
 import time
+from collections.abc import Callable, Iterator
+from functools import cache, partial
 from typing import Any
 
-from locust.runners import STATE_INIT, STATE_MISSING, STATE_RUNNING
+from locust.dispatch import UsersDispatcher
+from locust.runners import MasterRunner, WorkerRunner
+
+from swarmproof.load.locust_adapter import patches
 
 #: The number of users by worker and class.
 Assignment = dict[str, dict[str, int]]
+StartUsers = Callable[[dict[str, int]], None]
 
 
 class Dispatch:
-    """A master's dispatcher. While `is_deferring`, the caller must `send` the users when it `has_changed`."""
+    """Replaces a master's dispatcher for one test. Create it during `test_start`.
 
-    def __init__(self, runner: Any) -> None:
-        self._runner = runner
-        self.is_deferring = False
-        start = runner.start
+    `on_step` gets the original's assignment for each step of a ramp, and returns the one that Locust sends.
+    """
 
-        def start_unless_deferred(user_count: int, spawn_rate: float, *arguments: Any, **named: Any) -> None:
-            is_same = user_count == runner.target_user_count and not (arguments or named)
-            if not (self.is_deferring and is_same and self.is_steady and self.has_changed):
-                start(user_count, spawn_rate, *arguments, **named)
+    #: Locust then leaves a change of the workers to the dispatcher.
+    dispatch_in_progress = True
 
-        runner.start = start_unless_deferred
+    def __init__(self, runner: Any, on_step: Callable[[Assignment], Assignment]) -> None:
+        _ignore_rebalancing_option()
+        self._runner, self._on_step, self._original = runner, on_step, runner._users_dispatcher
+        self._has_begun = False
+        #: Whether the script has set `dispatcher_class`, which may tie users to certain workers.
+        self.is_custom = type(self._original) is not UsersDispatcher
+        if self._original is not None:  # otherwise a listener has stopped the test
+            runner._users_dispatcher = self
 
-    @property
-    def _dispatcher(self) -> Any:
-        return self._runner._users_dispatcher
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._original, name)
 
-    @property
-    def is_steady(self) -> bool:
-        """Whether the test runs and is not on a ramp, whose next step applies any change."""
-        return self._dispatcher is not None and self._runner.state == STATE_RUNNING
+    def __iter__(self) -> Iterator[Assignment]:
+        self._has_begun = True
+        return map(self._on_step, self._original)
 
-    @property
-    def has_changed(self) -> bool:
-        return bool(self._dispatcher._rebalance)
+    def add_worker(self, worker_node: Any) -> None:
+        if not self._has_begun:
+            self._original.add_worker(worker_node)
 
-    @property
-    def users(self) -> int:
-        """The number of users that the ramp has reached."""
-        return int(self._dispatcher.get_current_user_count()) if self._dispatcher else 0
+    def remove_worker(self, worker_node: Any) -> None:
+        if not self._has_begun:
+            self._original.remove_worker(worker_node)
 
-    def remove(self, node: Any) -> None:
-        """Declare a worker missing. It must not be the last one."""
-        node.state, node.user_classes_count = STATE_MISSING, {}
-        if self._dispatcher:
-            self._dispatcher.remove_worker(node)
+    def deal_anew(self, nodes: list[Any]) -> Assignment:
+        """Return the original's assignment for these `WorkerNode`s, of which there must be at least one."""
+        original, present = self._original, {node.id: node for node in nodes}
+        known = {node.id: node for node in original._worker_nodes}
+        for worker in sorted(present.keys() - known.keys()):
+            original.add_worker(present[worker])
+        for worker in sorted(known.keys() - present.keys()):
+            original.remove_worker(known[worker])
+        original._rebalance = False
+        return dict(original._users_on_workers)
 
-    def restore(self, node: Any) -> None:
-        """Take a missing worker back. Locust does so only if a heartbeat precedes its other messages."""
-        if self._dispatcher and node.id not in self._dispatcher._users_on_workers:
-            self._dispatcher.add_worker(node)
-
-    def take(self) -> Assignment:
-        """Return a copy of the dispatcher's assignment, and reset `has_changed`."""
-        self._dispatcher._rebalance = False
-        return {worker: dict(counts) for worker, counts in self._dispatcher._users_on_workers.items()}
-
-    def send(self, assignment: Assignment) -> None:
-        runner, environment = self._runner, self._runner.environment
+    def send(self, worker: str, users: dict[str, int]) -> None:
+        """Send a spawn job outside a ramp."""
+        environment = self._runner.environment
         job = {
             "timestamp": time.time(),
+            "user_classes_count": users,
             "host": environment.host,
             "stop_timeout": environment.stop_timeout,
             "parsed_options": vars(environment.parsed_options),
         }
-        new = {node.id for node in runner.clients.all if node.state == STATE_INIT}
-        for worker, counts in assignment.items():
-            runner.send_message("spawn", job | {"user_classes_count": counts}, worker)
-            if worker in new:  # its users may wait for this event
-                runner.send_message("spawning_complete", {"user_count": runner.target_user_count}, worker)
+        self._runner.send_message("spawn", job, worker)
+
+
+@cache
+def _ignore_rebalancing_option() -> None:
+    @patches.around(MasterRunner, "rebalancing_enabled")
+    def unless_replaced(is_enabled: patches.Function, self: Any) -> bool:
+        return not isinstance(self._users_dispatcher, Dispatch) and bool(is_enabled(self))
+
+
+def around_spawn_jobs(worker: Any, run_job: Callable[[StartUsers, dict[str, int]], None]) -> None:
+    """Pass a worker's jobs to `run_job`, with the function that starts and stops users. A new job kills the last."""
+    patches.unwrap(WorkerRunner, "start_worker")
+
+    @patches.around(WorkerRunner, "start_worker")
+    def start_worker(start: patches.Function, self: Any, user_classes_count: dict[str, int], **named: Any) -> None:
+        if self is worker:
+            run_job(partial(start, self, **named), user_classes_count)
+        else:
+            start(self, user_classes_count, **named)
