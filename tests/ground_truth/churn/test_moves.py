@@ -208,10 +208,11 @@ def test_a_worker_returns_while_its_old_connection_is_open(fleet, key, users):
     fleet.steady(Buyer=4)
     tunnel.signal(signal.SIGUSR1)
     fleet.stage(f"{users} 9 Buyer")
-    fleet.wait(lambda: "no heartbeat" in (fleet.run.nodes_dir / "locust" / "log").read_text(), "the silence")
+    log = fleet.run.nodes_dir / "locust" / "log"
+    fleet.wait(lambda: "no heartbeat" in log.read_text(), "the silence")
     tunnel.signal(signal.SIGUSR2)
-    fleet.steady(Buyer=users)
-    fleet.stage("")
+    fleet.wait(lambda: "is back" in log.read_text() and len(set(fleet.served())) == users, "the return")
+    fleet.stage("")  # too soon for the periodic reports to replace the lost ones
     fleet.result(0)
     load = read_run_info(fleet.run).load
     assert (len(set(fleet.served())), len(load.returned_workers), load.lost_workers) == (users, 1, ())

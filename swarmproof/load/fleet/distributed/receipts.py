@@ -8,6 +8,7 @@ import gevent
 import zmq
 from locust.exception import RPCError
 
+from swarmproof.load.fleet.distributed.record_transfer import RESEND
 from swarmproof.records.step_progress import StallTimer
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -29,18 +30,18 @@ class Receipts:
         self.awaited -= 1
         self._progress.restart()
 
-    def wait(self, **_: Any) -> None:
-        """Wait for as long as receipts arrive."""
-        runner = self._runner
-        self._progress.restart()
+    def wait(self, limit_s: float | None = None) -> bool:
+        """Wait for as long as receipts arrive within `limit_s` of each other. Returns whether all have."""
+        runner, self._progress = self._runner, StallTimer(limit_s)
         while self.awaited > 0:
             if self._progress.has_expired:
                 logger.error("the master has confirmed no records for %g s; exiting", self._progress.limit_s)
-                return
+                return False
             # Once the master has said "quit", Locust reads no further message.
             if not len(runner.greenlet) and runner.client.socket.get(zmq.EVENTS) & zmq.POLLIN:
                 with contextlib.suppress(RPCError):
-                    if runner.client.recv().type == RECEIPT:
-                        self._on_receipt()
+                    if (message := runner.client.recv()).type in (RECEIPT, RESEND):
+                        runner.handle_message(message)
             else:
                 gevent.sleep(_POLL_S)
+        return True

@@ -63,7 +63,7 @@ class Shipper:
 
     @property
     def is_behind(self) -> bool:
-        """Whether the last report had no room for everything."""
+        """Whether the last report had no room for everything, or the master has asked for something again."""
         return self._backlog_bytes > 0
 
     def local_directory(self) -> Path:
@@ -127,6 +127,7 @@ class Shipper:
         """Send files again after a lost report. `lacking` maps each name to the size of the master's copy."""
         for name, offset in lacking.items():
             if offset < self._offsets.get(name, 0):
+                self._backlog_bytes += self._offsets[name] - offset
                 self._offsets[name] = offset
 
     def close(self) -> None:

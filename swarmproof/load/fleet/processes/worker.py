@@ -13,6 +13,7 @@ from locust.exception import RPCError
 from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.conclusion.script_exit import exit_status, script_exit
 from swarmproof.load.fleet.distributed import clock_offsets
+from swarmproof.load.fleet.distributed.last_reports import SILENCE_S
 from swarmproof.load.fleet.distributed.loopback_targets import unreachable_ports
 from swarmproof.load.fleet.distributed.master_watch import MasterWatch
 from swarmproof.load.fleet.distributed.receipts import Receipts
@@ -43,7 +44,7 @@ class Worker(RunExtension):
         self.loading: Loading
         super().__init__(environment, Loading(environment, self._ship))
         self._process = ""
-        self._has_ended = False
+        self._has_ended = self._is_exiting = False
         self._requests_before = 0  # of `test_start` listeners: Locust has counted them before the recording began
         self._exit_code = 0  # set by the locustfile during a test, and passed on to the master
         self._shipper: Shipper | None = None
@@ -58,7 +59,7 @@ class Worker(RunExtension):
     def listen(self) -> None:
         super().listen()
         self.environment.events.report_to_master.add_listener(self._on_report_to_master)
-        self.environment.events.quitting.add_listener(self._receipts.wait)
+        self.environment.events.quitting.add_listener(self._on_quitting)
         before_first_users(self.environment.runner, self._announce_users)
 
     def _announce_users(self) -> None:
@@ -103,6 +104,19 @@ class Worker(RunExtension):
             self._exit_code = exit_status(chosen)
             if is_planned(self.environment.parsed_options):  # the supervisor would take it for a crash
                 self.environment.process_exit_code = script_exit.code = None
+        self._send_remaining()
+
+    def _on_quitting(self, **_: Any) -> None:
+        """Ask the master whether it has all records. A connection that broke shortly before may have lost a report."""
+        has_quit = self._has_ended and not len(self.environment.runner.greenlet)  # a signal comes here first
+        if self._receipts.wait() and has_quit and (shipper := self._shipper) and shipper.is_remote:
+            self._is_exiting = True
+            self._send_remaining()
+            if self._receipts.wait(SILENCE_S) and shipper.is_behind:
+                self._send_remaining()
+                self._receipts.wait()
+
+    def _send_remaining(self) -> None:
         with contextlib.suppress(RPCError):  # the master then counts this worker as lost
             send_report(self.environment.runner)
             while self._shipper and self._shipper.is_behind:
@@ -121,7 +135,7 @@ class Worker(RunExtension):
     def _on_report_to_master(self, data: dict[str, Any], **_: Any) -> None:
         if self._shipper:
             self.loading.flush()
-            wants_receipt = self._has_ended and self._shipper.is_behind
+            wants_receipt = self._is_exiting or (self._has_ended and self._shipper.is_behind)
             self._receipts.awaited += wants_receipt
             counted, self._requests_before = max(0, data["stats_total"]["num_requests"] - self._requests_before), 0
             data[REPORT_KEY] = self._shipper.take() | {
