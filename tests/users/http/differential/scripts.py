@@ -3,6 +3,7 @@
 Where a combination is avoided, a comment names its row in docs/guides/http.md; test_documented.py covers those.
 """
 
+import re
 from random import Random
 from typing import Any
 
@@ -133,6 +134,10 @@ def generate(seed: int) -> tuple[dict[str, Any], list[str]]:
     steps = []
     for _ in range(5):
         step = request(random, "" if host.endswith("/") else "/")
+        if "Content-Type" in (settings["default_headers"] or ()):  # row "`Content-Type` in `default_headers`"
+            step = step.replace("data={'a'", "json={'a'")
+        if "/to-again" in step:  # row "too many redirects"
+            step = step.replace("max_redirects=1", "max_redirects=2")
         # From the third time on, a request takes the prepared path, which must notice changes to the client.
         steps += [step] * random.choice([1, 3])
         if random.random() < 0.4:
@@ -149,7 +154,8 @@ def path(random: Random, *, streams: bool) -> str:
     kind = random.random()
     if kind < 0.3:
         # Rows "reading a body that has been loaded" and "a request without a response".
-        places = [name for name in LOCATIONS if not (streams and name in ("missing", "loop", "again"))]
+        places = [name for name in LOCATIONS if not (streams and name in ("missing", "again"))]
+        places.remove("loop")  # row "too many redirects"
         parts += [f"status-{random.choice([301, 302, 303, 307, 308])}", f"to-{random.choice(places)}"]
     elif kind < 0.55 and not streams:  # row "reading a body that has been loaded"
         parts.append(f"status-{random.choice([201, 204, 206, 302, 304, 400, 401, 404, 429, 500, 503])}")
@@ -181,6 +187,10 @@ def request(random: Random, slash: str) -> str:
     call = f"c.{method}({given}"
     if random.random() < 0.1:
         call = f"c.request({random.choice([method, 'PURGE'])!r}, {given}"
+    if not call.startswith("c.post("):
+        # Row "301 or 302 after another method than POST". HEAD also keeps its body after a 303.
+        status = "status-307/to-" if method == "head" else "status-303/to-"
+        call, given = (re.sub("status-30[123]/to-", status, text) for text in (call, given))
     # Rows "`response.url`" and "a request without a response".
     url = "" if "params=" in given else ", r.url"
     looks = [one for one in WHOLE if style != "caught" or "history" not in one]  # row "`history` and `elapsed`"

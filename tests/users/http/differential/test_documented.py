@@ -88,6 +88,13 @@ ROWS = {
         ["br"],
         {"default_headers": {"Accept-Encoding": "br"}},
     ),
+    "`Content-Type` in `default_headers`": Difference(
+        "c.post('/', data={'a': 1}); see(seen[0].headers['content-type'] == ['text/csv'])",
+        [True],
+        [True],
+        {"default_headers": {"Content-Type": "text/csv"}},
+        newer_locust=[False],
+    ),
     "a name and a password in the host": Difference(
         "c.get(other.url); see('authorization' in other.seen[0].headers)", [True], [False], {"host": "http://a:b@{}"}
     ),
@@ -97,6 +104,16 @@ ROWS = {
         [True, True],
         [False, False],
         newer_locust=[True, False],
+    ),
+    "301 or 302 after another method than POST": Difference(
+        "c.put('/status-302/to-other', 'x'); see(other.seen[0].method)", ["GET"], ["GET"], newer_locust=["PUT"]
+    ),
+    "too many redirects": Difference(
+        "see(c.get('/status-302/to-loop').status_code, len(seen), bool(events[0]['exception']))",
+        [0, 4, True],
+        [0, 4, True],
+        {"max_redirects": 3},
+        newer_locust=[302, 4, True],
     ),
     "a `Location` in UTF-8": Difference(
         "other.locations['cafe'] = '/café?q=é'; c.get(other.url + '/status-302/to-cafe'); see(other.seen[1].target)",
@@ -212,7 +229,7 @@ def test_the_classes_differ_as_documented(row: str) -> None:
                 found.append(run(difference.script, names))
     assert found[0] in (difference.locust, difference.between, difference.newer_locust)
     assert found[1] == difference.ours
-    assert difference.locust != difference.ours
+    assert any(one not in (None, difference.ours) for one in (difference.locust, difference.newer_locust))
 
 
 @pytest.mark.parametrize(
