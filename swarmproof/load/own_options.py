@@ -55,6 +55,11 @@ def is_complete(parser: Any) -> bool:
     return parser.get_default(_TAKEN) is not None
 
 
+def has_own_options(options: Any) -> bool:
+    """Whether a complete parser has made these options. A program that uses Locust as a library may have none."""
+    return hasattr(options, _TAKEN)
+
+
 def is_own(action: Any) -> bool:
     return hasattr(action, "is_swarmproofs")
 

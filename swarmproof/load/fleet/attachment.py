@@ -37,6 +37,7 @@ from swarmproof.load.fleet.recording import name_limit
 from swarmproof.load.fleet.recording.redacted_output import redact_locust_output
 from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.startup.idle_options import refuse_idle_options
+from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.default_options import remember_default_options
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
@@ -78,9 +79,14 @@ def _add_options(parser: Any) -> None:
         events.init.add_listener(refuse_idle_options)
 
 
+def _before_init(environment: Any, **_: Any) -> None:
+    if environment.runner is not None and is_extended(environment):
+        script_exit.attach(environment, needs_verdict)
+
+
 def _on_init(environment: Any, **_: Any) -> None:
     """Attach one extension to this process's environment (Locust fires init once per process)."""
-    if environment.parsed_options is None or environment.runner is None:
+    if environment.runner is None or not is_extended(environment):
         return  # Locust is used as a library, and its caller decides what happens with the results
     for stream in sys.stderr, stream_of(environment.parsed_options):
         atexit.register(flush_or_drop, stream)  # the exit code is the verdict, also if nobody reads the messages
@@ -133,6 +139,6 @@ interrupt_in_main_greenlet()
 add_own_options(_add_options)
 guard_web_ui()
 update_clock_at_init()
-prepend_listener(events.init, lambda environment, **_: script_exit.attach(environment, needs_verdict))
+prepend_listener(events.init, _before_init)
 events.init.add_listener(_on_init)
 redact_locust_output()

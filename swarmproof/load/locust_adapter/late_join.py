@@ -1,6 +1,7 @@
 """Delays a late worker's spawn message until `init` has fired.
 
 Otherwise `test_start` could fire before it has listeners: nothing would be recorded, and open-loop load would be lost.
+A program that uses Locust as a library may never fire `init`, so its workers do not wait.
 """
 
 from collections.abc import Callable
@@ -11,8 +12,9 @@ from locust import events
 from locust.runners import WorkerRunner
 
 from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.load.locust_adapter.startup import runs_locustfile
 
-#: Between connecting and `init` lie milliseconds. Who uses Locust as a library may never fire it.
+#: Between connecting and `init` lie milliseconds.
 INIT_WITHIN_S: Final = 10.0
 
 _initialised = Event()
@@ -23,7 +25,7 @@ def hold_spawning_until_init() -> None:
 
     @around(WorkerRunner, "handle_message")
     def handle_when_ready(handle: Function, self: Any, msg: Any) -> None:
-        if msg.type == "spawn" and not _initialised.is_set():
+        if msg.type == "spawn" and not _initialised.is_set() and runs_locustfile(self.environment):
             _initialised.wait(INIT_WITHIN_S)
             _initialised.set()
         handle(self, msg)
@@ -36,6 +38,7 @@ def before_worker_connects(prepare: Callable[[], None]) -> None:
     """Call `prepare` while the master does not expect heartbeats yet. `init` is fired only after connecting."""
 
     @around(WorkerRunner, "__init__")
-    def prepare_and_connect(connect: Function, *arguments: Any, **named: Any) -> None:
-        prepare()
-        connect(*arguments, **named)
+    def prepare_and_connect(connect: Function, self: Any, environment: Any, *arguments: Any, **named: Any) -> None:
+        if runs_locustfile(environment):
+            prepare()
+        connect(self, environment, *arguments, **named)

@@ -1,4 +1,4 @@
-"""Changes steps of `locust.main.main`. Call these functions before it."""
+"""Recognizes `locust.main.main`, and changes its steps. Make the changes before it runs."""
 
 import gc
 import os
@@ -9,6 +9,11 @@ from typing import Any
 
 from swarmproof.core.quick_imports import without_collections
 from swarmproof.load.locust_adapter.patches import Function, around, unwrap, wrap
+
+
+def runs_locustfile(environment: Any) -> bool:
+    """Whether Locust's command made this environment, as opposed to a program that uses Locust as a library."""
+    return environment.parsed_options is not None and bool(environment.parsed_locustfiles)
 
 
 def import_locust_quickly(*modules: str) -> None:

@@ -19,7 +19,7 @@ from markupsafe import escape
 from werkzeug.wrappers import Request, Response
 
 from swarmproof.load.locust_adapter.web.host_check import LOCUST_VARIABLE, OPTION
-from swarmproof.load.own_options import own_option
+from swarmproof.load.own_options import own_name, own_option
 
 logger = logging.getLogger(__name__)
 
@@ -75,6 +75,12 @@ def add_options(parser: Any) -> None:
 def _split_names(text: str) -> list[str]:
     """Locust passes the option to its web UI, which expects a list."""
     return [name for part in text.split(",") if (name := part.strip())]
+
+
+def allow(options: Any, names: list[str]) -> None:
+    """Add those of these host names to the option that the guard would refuse."""
+    if unknown := [name for name in names if not _is_known(name, options)]:
+        setattr(options, own_name(options, "web_allowed_hosts"), list(dict.fromkeys([*_names(options), *unknown])))
 
 
 def problem(request: Request, options: Any) -> str:
@@ -180,13 +186,17 @@ def _is_known(name: str, options: Any) -> bool:
     machine = socket.gethostname().lower()
     names = {"localhost", machine, machine.split(".")[0], _Address.parse(getattr(options, "web_host", "") or "").name}
     names |= {address.name for address in _allowed(options)}
-    is_listed = bool(name) and (name in names or _ANY_NAME in names)
+    is_listed = bool(name) and (name in names or _ANY_NAME in _names(options))  # in --web-host, it means all interfaces
     return is_listed or name.endswith(".localhost") or _ip_address(name) is not None
 
 
 def _allowed(options: Any) -> list[_Address]:
+    return [_Address.parse(name) for name in _names(options)]
+
+
+def _names(options: Any) -> list[str]:
     names = own_option(options, "web_allowed_hosts") or ""  # a script may have assigned text
-    return [_Address.parse(name) for name in (_split_names(names) if isinstance(names, str) else names)]
+    return _split_names(names) if isinstance(names, str) else list(names)
 
 
 def _ip_address(name: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -9,6 +9,7 @@ import io
 import runpy
 import sys
 import time
+from argparse import Namespace
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -241,7 +242,7 @@ def test_the_cpu_monitor_uses_our_threshold_and_keeps_our_figure(environment: An
 
 def test_a_worker_reports_on_demand_and_holds_spawning_until_init(monkeypatch: pytest.MonkeyPatch) -> None:
     master, handled = rpc.Server("127.0.0.1", 0), Event()
-    environment = Environment()
+    environment = Environment(parsed_options=Namespace(web_base_path=""), parsed_locustfiles=["locustfile.py"])
     monkeypatch.setattr(WorkerRunner, "connect_to_master", lambda _: None)
     monkeypatch.setattr(WorkerRunner, "stats_reporter", lambda _: None)
     monkeypatch.setattr(WorkerRunner, "handle_message", lambda *_: handled.set())

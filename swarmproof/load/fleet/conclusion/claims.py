@@ -49,6 +49,11 @@ def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> boo
 
 def needs_records(environment: Any) -> bool:
     """Whether the test gets a run directory."""
+    return records_every_test or asks_for_records(environment)
+
+
+def asks_for_records(environment: Any) -> bool:
+    """Whether its options or checks need a run directory, whatever has been imported."""
     options = environment.parsed_options
     has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())
-    return records_every_test or has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS
+    return has_option or needs_verdict(environment) or rate_scope(environment).counts == TASKS

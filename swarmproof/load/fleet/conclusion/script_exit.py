@@ -47,8 +47,6 @@ class ScriptExit:
 
     def attach(self, environment: Any, needs_verdict: Callable[[Any], bool]) -> None:
         """Call it before the script's listeners of `init`."""
-        if environment.parsed_options is None or environment.runner is None:
-            return  # Locust is used as a library
         self._environment, self._pid, self._needs_verdict = environment, os.getpid(), needs_verdict
         after_listeners(environment.events.test_stop, self._after_test_stop)
         after_listeners(environment.events.quit, self._after_quit)

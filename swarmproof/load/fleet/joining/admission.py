@@ -15,6 +15,7 @@ from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
 from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import MessageFilter, filter_worker_messages, refuse_worker
+from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.load_kinds import DIFFERENT_FILES, DIFFERENT_SCRIPT
@@ -31,9 +32,11 @@ def admit_workers() -> None:
     is_master = "--master" in sys.argv or "LOCUST_MODE_MASTER" in os.environ
     used = UsedFiles() if is_master and key_environment() else None
 
-    def filter_of(environment: Any) -> MessageFilter | None:
-        is_library = environment.parsed_options is None or not environment.parsed_locustfiles
-        return None if is_library else Admission(environment, start_folder, used).allows
+    def filter_of(environment: Any) -> MessageFilter:
+        if runs_locustfile(environment):
+            return Admission(environment, start_folder, used).allows
+        # Locust would log an unknown message, and change its state to "stopped".
+        return lambda _, message: bool(message.type != messages.INTRODUCTION)
 
     filter_worker_messages(filter_of)
 

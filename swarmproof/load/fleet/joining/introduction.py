@@ -18,6 +18,7 @@ from swarmproof.load.fleet.joining.messages import (
 )
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import describe_script
+from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.plain_text import printable
@@ -27,7 +28,10 @@ logger = logging.getLogger("swarmproof.fleet")
 
 def introduce_workers() -> None:
     """Call it once, as early as possible in the import of the locustfile."""
-    around_connecting(_Introducer().connecting)
+    introducer = _Introducer()
+    around_connecting(
+        lambda runner: introducer.connecting(runner) if is_extended(runner.environment) else nullcontext()
+    )
 
 
 class _Introducer:

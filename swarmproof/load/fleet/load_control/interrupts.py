@@ -1,11 +1,14 @@
 """Raises KeyboardInterrupt in the main greenlet, where Locust expects it; any other would die with a traceback."""
 
 import signal
+from functools import partial
 from typing import Any
 
 import gevent
 from gevent import get_hub
 from locust import events
+
+from swarmproof.load.locust_adapter.startup import runs_locustfile
 
 
 def interrupt_in_main_greenlet() -> None:
@@ -13,6 +16,9 @@ def interrupt_in_main_greenlet() -> None:
     events.init.add_listener(_on_init)
 
 
-def _on_init(**_: Any) -> None:
-    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a custom handler is left in place
+def _on_init(environment: Any, **_: Any) -> None:
+    # A custom handler is left in place.
+    if runs_locustfile(environment) and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        # Python does not see gevent's handler, so a newer Locust would replace it with one that works only once.
+        signal.signal(signal.SIGINT, partial(signal.default_int_handler))
         gevent.signal_handler(signal.SIGINT, get_hub().handle_system_error, KeyboardInterrupt, KeyboardInterrupt())

@@ -7,6 +7,7 @@ from locust import events
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
 from swarmproof.core.redaction.messages import declared_secrets
 from swarmproof.core.redaction.shared_logins import remember_login
+from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
 from swarmproof.load.locust_adapter.parsers import secret_names
@@ -33,7 +34,9 @@ def _keep_parser(parser: Any, **_: Any) -> None:
 
 def _on_init(environment: Any, **_: Any) -> None:
     _remember_options(environment)
-    redact_streams("stdout", "stderr")
+    # `run_single_user` names a locustfile too. Any other program that uses Locust as a library keeps its streams.
+    if environment.locustfile or is_extended(environment):
+        redact_streams("stdout", "stderr")
 
 
 def _remember_options(environment: Any, **_: Any) -> None:

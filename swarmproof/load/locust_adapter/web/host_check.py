@@ -25,6 +25,8 @@ def remove_host_option() -> None:
         remove_option(parser, OPTION)
 
 
-def remove_host_check(web_ui: Any) -> None:
+def remove_host_check(web_ui: Any) -> list[str]:
+    """Returns the names that it allowed, which a program may have passed to `create_web_ui`."""
     hooks = web_ui.app.before_request_funcs.get(None, [])
     hooks[:] = [hook for hook in hooks if getattr(hook, "__name__", "") != _HOOK]
+    return sorted(getattr(web_ui, "allowed_hosts", ()))

@@ -230,6 +230,9 @@ def test_a_star_allows_any_host_but_no_other_origin() -> None:
     options = SimpleNamespace(web_allowed_hosts=["*"])
     assert not problem(request_of("POST any.example /stop", {"Origin": "http://any.example"}), options)
     assert problem(request_of("POST any.example /stop", {"Origin": "http://other.example"}), options)
+    assert problem(
+        request_of("POST any.example /stop", {"Origin": "http://any.example"}), SimpleNamespace(web_host="*")
+    )
 
 
 @pytest.mark.parametrize("source", ["SWARMPROOF_WEB_ALLOWED_HOSTS", "LOCUST_WEB_ALLOWED_HOSTS", "locust.conf"])
