@@ -101,7 +101,8 @@ class ToolSession(WebSocketSession):
             self._has_chatter = True
             if isinstance(event, Opened):
                 self._on_opened()
-                self._ws.send_text(encode_hello(self.session_id, self._token))
+                if self._ws.open:  # at its limit of connections, the server's close comes in the same read
+                    self._ws.send_text(encode_hello(self.session_id, self._token))
             elif isinstance(event, Pong):
                 if not self._take_pong(event) and len(event.data) == PING_BYTES:
                     replies.append(ToolAnswer(event.data.hex(), None, None, None, event.data))
