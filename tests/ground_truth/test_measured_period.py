@@ -112,7 +112,7 @@ def test_listeners_are_outside_the_period(tmp_path, way, workers):
     assert contents.info.load.hub_lag_max_s < block_s - 0.1
     assert not contents.info.load.lost_workers
     assert done.returncode == (0 if way == "run" else 1) or contents.info.load.hub_lag_p99_s > MAX_HUB_LAG_S
-    listeners, processes = contents.latency.listeners, workers or 1
+    listeners, processes = contents.latency.listeners, workers + 1
     assert (listeners.outcomes()[OK], listeners.outcomes()[FAILED]) == (processes, 2 * processes)
     assert any("test_start" in text for text in contents.result.observed)
 

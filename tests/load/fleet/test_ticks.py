@@ -71,7 +71,7 @@ def test_replies_are_read_between_the_parts_of_a_tick(monkeypatch: pytest.Monkey
         _records=records,
         timer=SimpleNamespace(has_started=True),
         _abort_if_missed=lambda: None,
-        _write_metrics=lambda: None,
+        _write_script_records=lambda: None,
     )
     try:
         gevent.spawn_later(0.001, lambda: in_turns(Commander._tick(anything))).get(timeout=DEADLINE_S)

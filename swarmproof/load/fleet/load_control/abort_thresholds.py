@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
+from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners, store_for
 from swarmproof.judge.checks.performance.limits import TOTALS, Limit, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import limits_of
@@ -33,6 +34,7 @@ class Watch:
         self._level_since_s = 0
         #: The lowest level at which each limit has been met.
         self._met_at: dict[Limit, float] = {}
+        self._checked: set[Limit] = set()
 
     def note_level(self, level: Level | None, now_ns: int) -> None:
         """Note the current load, once a second; None during a ramp. Without any call, the load counts as constant."""
@@ -48,10 +50,16 @@ class Watch:
             if end_s - first_s < window_s:
                 continue
             needs_load = limit.metric in ("rate", *TOTALS) and not limit.is_upper
+            if needs_load and is_only_of_listeners(store, limit.operation):
+                continue  # `test_stop` may still send more
             if needs_load and not self._is_missed_at_level(store, limit, first_s, end_s):
                 continue
             start_s = first_s if limit.window_s is None else end_s - window_s
-            measured = measure(store, limit, [(start_s, end_s)])
+            named = store if limit.metric == "rate" else store_for(store, limit.operation)
+            if named is not store and (start_s == first_s or limit not in self._checked):
+                start_s = min(start_s, *named.seconds())  # `test_start` came before the load
+            self._checked.add(limit)
+            measured = measure(named, limit, [(start_s, end_s)])
             if measured is not None and not limit.holds(measured):
                 return limit.show(measured, store)
         return ""

@@ -18,6 +18,7 @@ import gevent
 from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
+from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.load_control.pauses import take_pauses_now
 from swarmproof.load.fleet.load_control.stop_from_task import StopFromTask
@@ -25,6 +26,7 @@ from swarmproof.load.fleet.load_control.time_slices import at_once, in_turns
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.fleet.recording.blocked_users import BlockedUsers
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
+from swarmproof.load.fleet.recording.measured_period import set_listeners_apart
 from swarmproof.load.fleet.recording.other_clients import note_ignored_http2, record_all_requests
 from swarmproof.load.fleet.recording.pending_checks import PendingChecks
 from swarmproof.load.fleet.recording.script_endings import note_iterations, watch_logged_errors
@@ -92,6 +94,8 @@ class RunExtension:
         events = self.environment.events
         if self.loading:
             StopFromTask(self.environment.runner)
+        else:
+            set_listeners_apart(events)
         # This runs first, so that exceptions in other listeners count for the new test and not for the previous one.
         prepend_listener(events.test_start, self._before_test_start)
         events.test_start.add_listener(self._on_test_start)
@@ -128,10 +132,8 @@ class RunExtension:
         listener_errors.write_to(None)
         recorder.metrics.take()  # added between tests; those of the script's `test_start` listeners count
         recorder.latency.stopped_ns = None
-
-    def _after_test_stop(self, **_: Any) -> None:
-        """Listeners that the script added after ours may have added values."""
-        self._write_metrics()
+        if self.settings.is_recorded or needs_records(self.environment):
+            self.observe_users()  # the master or the start form may only now have given a threshold
 
     def _on_test_start(self, **_: Any) -> None:
         if self.measures_latency:
@@ -153,8 +155,9 @@ class RunExtension:
     def _on_test_stopping(self, **_: Any) -> None:
         """Mark the end of the load when the users are told to stop, however long they then take."""
         background_errors.forgive_recent()
+        # The recording ends after all of the script's listeners, even those that it added after ours.
         listeners = listeners_of(self.environment.events.test_stop)
-        listeners[:] = [*(one for one in listeners if one != self._after_test_stop), self._after_test_stop]
+        listeners[:] = [*(one for one in listeners if one != self._on_test_stop), self._on_test_stop]
         if self.loading:
             self.loading.stopping(time.monotonic_ns())
         if self._inspector is not None:
@@ -195,10 +198,16 @@ class RunExtension:
             with contextlib.suppress(RPCError):  # the master is gone, or will count this worker as lost
                 send_report(self.environment.runner)
 
-    def _write_metrics(self) -> None:
-        """Write the script's values while the recorder is not running, which in a master it never is."""
-        if self._recorded_run and not recorder.run and (metrics := recorder.metrics.take()):
-            self._write_apart(self._recorded_run, {"metrics": metrics, "warm_up": self._is_warming_up})
+    def _write_script_records(self) -> None:
+        """Write metrics and listeners' requests while the recorder is not running, which in a master it never is."""
+        if not self._recorded_run or recorder.run:
+            return
+        recorder.gather()
+        entries = recorder.latency.take_listeners()
+        if metrics := recorder.metrics.take():
+            entries["metrics"] = metrics
+        if entries:
+            self._write_apart(self._recorded_run, entries | {"warm_up": self._is_warming_up})
 
     def _write_apart(self, run: RunDirectory, entries: dict[str, Any]) -> None:
         """Add to the records of a run without the recorder."""
@@ -208,7 +217,7 @@ class RunExtension:
         log = LatencyLog(run.latency_dir / f"{process}.msgpack", process)
         log.append(delta := {"clock": read_clock(), "operations": {}} | entries)
         log.close()
-        if "metrics" in delta:
+        if "evidence" not in delta:
             self._add(delta)
         self._report()
 
@@ -229,7 +238,7 @@ class RunExtension:
         self.environment.stats.reset_all()  # as Locust does for --reset-stats
 
     def end_warm_up(self) -> None:
-        self._write_metrics()
+        self._write_script_records()
         if self.loading:
             self.loading.period.end_warm_up()
 

@@ -261,7 +261,7 @@ class Commander(RunExtension):
 
     def _tick(self) -> Iterator[None]:
         yield from self._records.collect()
-        self._write_metrics()
+        self._write_script_records()
         if self.timer.has_started or self._records.ending.stopping_ns:  # the first line of progress starts the faults
             yield from self._records.write_progress()
             self._abort_if_missed()

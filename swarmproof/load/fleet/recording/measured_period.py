@@ -23,10 +23,9 @@ class MeasuredPeriod:
 
     def listen(self, events: Any) -> None:
         """Enclose the script's listeners, whenever it adds them. Call it after `RunTimer.install`."""
-        prepend_listener(events.test_start, self._before_test_start)
-        after_listeners(events.test_start, self._after_test_start)
-        prepend_listener(events.test_stop, self._before_test_stop)
-        after_listeners(events.test_stop, self._leave_listeners)
+        set_listeners_apart(events)
+        after_listeners(events.test_start, lambda **_: self._probe.begin_period())
+        prepend_listener(events.test_stop, lambda **_: self._probe.end_period())
 
     def end_warm_up(self) -> None:
         if recorder.warming_up:
@@ -35,20 +34,26 @@ class MeasuredPeriod:
             recorder.warming_up = False
             self._probe.begin_period()
 
-    def _before_test_start(self, **_: Any) -> None:
-        recorder.latency.forget_listeners()
-        recorder.latency.listeners_since_ns = 0
 
-    def _after_test_start(self, **_: Any) -> None:
-        self._leave_listeners()
-        self._probe.begin_period()
+def set_listeners_apart(events: Any) -> None:
+    """Record the requests of `test_start` and `test_stop` apart from the load. A master has only those."""
+    prepend_listener(events.test_start, _before_test_start)
+    after_listeners(events.test_start, _leave_listeners)
+    prepend_listener(events.test_stop, _before_test_stop)
+    after_listeners(events.test_stop, _leave_listeners)
 
-    def _before_test_stop(self, **_: Any) -> None:
-        """A request that a user's greenlet has already sent still counts, however late it ends."""
-        if recorder.latency.listeners_since_ns is None:  # or else it was stopped during `test_start`
-            recorder.latency.listeners_since_ns = time.monotonic_ns()
-        self._probe.end_period()
 
-    def _leave_listeners(self, **_: Any) -> None:
-        recorder.gather()
-        recorder.latency.listeners_since_ns = None
+def _before_test_start(**_: Any) -> None:
+    recorder.latency.forget_listeners()
+    recorder.latency.listeners_since_ns = 0
+
+
+def _before_test_stop(**_: Any) -> None:
+    """A request that a user's greenlet has already sent still counts, however late it ends."""
+    if recorder.latency.listeners_since_ns is None:  # or else it was stopped during `test_start`
+        recorder.latency.listeners_since_ns = time.monotonic_ns()
+
+
+def _leave_listeners(**_: Any) -> None:
+    recorder.gather()
+    recorder.latency.listeners_since_ns = None

@@ -240,15 +240,18 @@ def _ns(value: Any, ns_per_unit: float) -> int | None:
     return int(float(value) * ns_per_unit) if is_time else None
 
 
-def _note_if_failed(exception: Any = None, **_: Any) -> None:
-    if exception:
+def _on_master_request(**event: Any) -> None:
+    """A master has no users. Outside its listeners, it only notes failures for groups."""
+    if recorder.latency.listeners_since_ns is not None:
+        OthersRequests()(**event)
+    elif event.get("exception"):
         note_failure(getcurrent(), time.monotonic_ns())
 
 
 def record_all_requests(environment: Any) -> None:
-    """Start recording the requests of other clients. A master has no users, and only notes failures for groups."""
+    """Start recording the requests of other clients."""
     if isinstance(environment.runner, MasterRunner):
-        environment.events.request.add_listener(_note_if_failed)
+        environment.events.request.add_listener(_on_master_request)
     else:
         environment.events.request.add_listener(OthersRequests())
         log_successes_with(environment, LoggedRequests(environment.stats).log_with_lateness)
