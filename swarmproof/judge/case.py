@@ -37,6 +37,7 @@ from swarmproof.judge.verdict import Examined, plural
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.evidence import OTHERS
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import ADVICE, is_folded
@@ -147,6 +148,7 @@ class Case:
         errors_ns = clock_errors_ns(run)
         events = run_events(run, errors_ns)
         latency = LatencyStore.load(run)
+        read_breakers(run).complete(latency)
         case = cls(
             read_in_parts(user_operations(run), widen_ns=errors_ns, sessions=of_keys != LINEARIZABLE),
             clock_errors_ns=errors_ns,

@@ -128,6 +128,8 @@ class Contents:
             parts[0] += f" (besides {count(attempts)} failed connection attempt{'s' * (attempts > 1)})"
         if raised := self.raised_calls:
             parts.append(f"{count(raised)} more raised an error")
+        if refused := self.latency.refused.count():
+            parts.append(f"the circuit breaker refused {count(refused)} more")
         if total.unknown:
             parts.append(f"{count(total.unknown)} with unknown outcome")
         parts.append(f"p99 {times_of(total, [total.p99_us])[0]}")
@@ -227,6 +229,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     contents.outages = _read(contents, "outages", lambda: redact_data(_read_outages(run)), [])
     contents.services = _read(contents, "resource samples", lambda: _read_services(contents), {})
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
+    contents.breakers.complete(contents.with_warm_up or contents.latency)
     if contents.verdict and verdict is None:
         _renew_verdict(contents, run, info)
     contents.warnings = [note for note in contents.notes if note not in routine]

@@ -1,14 +1,17 @@
 """The check `observations`: what the run's processes reported as abnormal, and failed requests."""
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import LOWER_LOAD
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
+from swarmproof.judge.checks.availability.open_breakers import open_at_the_end
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.finding import Finding
@@ -16,6 +19,7 @@ from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_REQUESTS, OVERLOAD, UNUSED_TOLERANCE
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
+from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import LISTEN, Role
@@ -34,6 +38,7 @@ def assess(case: Case) -> Assessment | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
     observations = (*(one for one in case.observations if one.kind not in services.KINDS), *failed_requests(case))
     observations += (*(unanswered(case, case.latency) if case.latency else ()), *_unused_tolerances(case))
+    observations += tuple(open_at_the_end(case, case.latency)) if case.latency else ()
     if not observations:
         return None
     examined = Examined(sum(one.count for one in observations), "observations")
@@ -68,19 +73,19 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     later = {name: _outside_faults(latency, [name], accounting) for name in untolerated}
     # No threshold covers the warm-up.
     early = {name: _outside_faults(case.latency, [name], accounting) - later[name] for name in untolerated}
-    step = _step_for([name for name in untolerated if early[name] > 0 or (later[name] > 0 and name in names)])
+    step = _step_for(
+        case.latency, [name for name in untolerated if early[name] > 0 or (later[name] > 0 and name in names)]
+    )
     if (in_warm_up := sum(early.values())) > 0 >= outside:
         yield Observation(FAILED_REQUESTS, "", f"{plural(in_warm_up, 'request')} failed in the warm-up", next_step=step)
-    listeners = case.latency.listeners
-    failed_apart = {
-        name: sum(listeners.outcomes(name)[1:3]) for name in listeners.operations() if name not in tolerated
-    }
-    if count := sum(failed_apart.values()):
-        text = f"{plural(count, 'request')} failed in test_start or test_stop"
-        yield Observation(FAILED_REQUESTS, "", text, next_step=_step_for(list(filter(failed_apart.get, failed_apart))))
+    yield from _of_listeners(case.latency.listeners, limited)
+    yield from _of_breakers(latency, limited, accounting)
     if refused := _outside_faults(case.latency, [name for name in attempts if name not in limited], accounting):
         where = f" {_OUTSIDE}" if accounting.windows else ""
-        yield Observation(FAILED_REQUESTS, "", f"{plural(refused, 'connection attempt')} failed{where}")
+        text = f"{plural(refused, 'connection attempt')} failed{where}"
+        yield Observation(
+            FAILED_REQUESTS, "", text, next_step=LOWER_LOAD if is_overloaded(case.latency, attempts) else ""
+        )
     if None in limited:
         return
     total = sum(latency.outcomes()[:3])
@@ -99,7 +104,38 @@ def failed_requests(case: Case) -> Iterator[Observation]:
         yield Observation(FAILED_REQUESTS, "", text, next_step=step)
 
 
-def _step_for(names: Sequence[str]) -> str:
+def _of_listeners(listeners: LatencyStore, limited: Collection[str | None]) -> Iterator[Observation]:
+    failed = {name: count for name, count in failures_of(listeners).items() if name not in limited}
+    if names := list(failed):
+        text = f"{plural(sum(failed.values()), 'request')} failed in test_start or test_stop ({name_some(names, 2)})"
+        limit, tolerance = shlex.quote(f"fail_ratio{{{names[0]}}} <= 0"), shlex.quote(f"failures{{{names[0]}}}")
+        step = f"to fail the run on that, add --threshold {limit}; if it may fail, add --tolerate {tolerance}"
+        yield Observation(FAILED_REQUESTS, "", text, next_step=step)
+
+
+def failures_of(store: LatencyStore) -> Counter[str]:
+    """Count, by name, the requests that failed or have an unknown outcome."""
+    return +Counter({name: sum(store.outcomes(name)[1:3]) for name in store.operations()})
+
+
+def _of_breakers(
+    latency: LatencyStore, limited: Collection[str | None], accounting: Accounting
+) -> Iterator[Observation]:
+    count = sum(
+        calls
+        for name in latency.refused.operations()
+        if name not in limited and None not in limited
+        for at_s, calls in latency.refused.by_second(name).items()
+        if not any(begin <= at_s * NS_PER_S <= end for begin, end, _ in accounting.windows)
+    )
+    if count:
+        text = f"the circuit breaker refused {plural(count, 'call')}{f' {_OUTSIDE}' if accounting.windows else ''}"
+        yield Observation(FAILED_REQUESTS, "", text, next_step="for fewer refused calls, lower --breaker-reset")
+
+
+def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
+    if is_overloaded(latency, names):
+        return f"{LOWER_LOAD}; if the overload is intended, add --tolerate overload"
     tolerance = shlex.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
     limit = "to fail the run on such requests, add --threshold 'fail_ratio < 1%'"
     return f"{limit}; if {name_some(names, 2)} may fail, add --tolerate {tolerance}"

@@ -1,6 +1,7 @@
 """Outages that the script may have caused itself: it did not connect, log in or call again, or sent too much."""
 
 import math
+import sys
 from collections import Counter
 from collections.abc import Sequence
 from enum import Enum
@@ -98,7 +99,7 @@ def earlier_overload(
     return ScriptCause(Omission.PACE, begin_s) if is_overloaded(latency, names, int(since_s), stop) else None
 
 
-def is_overloaded(latency: LatencyStore, names: Sequence[str], start_s: int, stop: int) -> bool:
+def is_overloaded(latency: LatencyStore, names: Sequence[str], start_s: int = 0, stop: int = sys.maxsize) -> bool:
     """Whether the server put more of these failures down to its rate limit or capacity than it left unexplained.
 
     Not all of them need to be: a server that closes a connection as overloaded can reset it before that is read.

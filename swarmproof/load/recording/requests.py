@@ -245,7 +245,7 @@ class Recording:
         elif self.breaker is not None:
             self.breaker.failed(failure.text, caller)
         self._note_failure(failure)
-        if failure.is_overload:
+        if getattr(failure, "is_overload", False):  # a script's client may pass any exception
             recorder.evidence.note_overload(self.operation(name), return_ns)
         outcome = UNKNOWN if unknown else FAILED
         if self.node and call_ns and not isinstance(failure, ConnectFailed):

@@ -6,7 +6,7 @@ Each process appends to a file of its own, `breaker-<process>.jsonl` in the run 
      "reason": "connection refused", "refused": 0}
 
 `refused` counts the calls that this process had refused by then; a line whose `from` and `to` are the same tells only
-that. Refused calls are no requests: they are in no table and in no percentile, so they are counted here or nowhere.
+that. Refused calls are no requests: they are in no table and in no percentile. Limits use `LatencyStore.refused`.
 """
 
 import json
@@ -16,8 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.clock import Reading, read_clock, shift_ns
-from swarmproof.records.measurements.latency import clock_of_run
+from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import Appender
 from swarmproof.records.storage.salvage import files_in, parsed_lines
@@ -45,6 +47,18 @@ class Breakers:
 
     changes: list[BreakerChange] = field(default_factory=list)
     refused: Counter[str] = field(default_factory=Counter)
+    #: The same calls by the monotonic second in which they were written, up to a second late.
+    refused_by_second: Counter[int] = field(default_factory=Counter)
+
+    def complete(self, store: LatencyStore) -> None:
+        """Add the refused calls to the latencies of a release up to 0.4.0, which recorded them only here."""
+        if store.refused.count() or store.listeners.refused.count():
+            return
+        measured = store.measured()
+        for at_s, count in (+self.refused_by_second).items():
+            store.refused.add(UNNAMED, at_s, count)
+            if measured is not store and at_s > measured.span().begin_s:
+                measured.refused.add(UNNAMED, at_s, count)
 
     def addresses(self) -> list[str]:
         return sorted({change.address for change in self.changes} | set(self.refused))
@@ -106,6 +120,7 @@ def read_breakers(run: RunDirectory) -> Breakers:
         process = path.stem.removeprefix("breaker-")
         refused: dict[str, int] = {}
         for change in parsed_lines(run, path, partial(_parse, process=process, ours=ours)):
+            found.refused_by_second[change.at_ns // NS_PER_S] += change.refused - refused.get(change.address, 0)
             refused[change.address] = change.refused
             if change.old != change.new:
                 found.changes.append(change)

@@ -22,7 +22,9 @@ from swarmproof.judge.checks.performance.evidence import WHY_MISSING, missing_va
 from swarmproof.judge.checks.performance.limit_names import (
     find_metric,
     find_operation,
+    find_request,
     is_last_word,
+    is_only_of_listeners,
     name_note,
     why_ambiguous,
     why_hangs_may_fail,
@@ -36,6 +38,7 @@ from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.report.comparison import variation
 from swarmproof.report.comparison.compared_metrics import are_alike, metric_stretches
 from swarmproof.report.comparison.variation import (
@@ -148,7 +151,9 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
         found, merged = _judge(change, base, run), why_merged(change.operation)
         why = _why_unproven(run) or (merged.text if merged else "")
         if found.outcome == KEPT and not why:
-            why = _why_flattered(change, base, run, is_limited=bool(limited & {None, change.operation}))
+            why = _why_calls_are_missing(change, base.latency, run.latency) or _why_flattered(
+                change, base, run, is_limited=bool(limited & {None, change.operation})
+            )
         if why and found.outcome != FAILED:
             found = replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
         outcomes.append(replace(found, text=found.text + name_note(run.latency, change.operation)))
@@ -161,6 +166,23 @@ def _why_unproven(run: Contents) -> str:
     if result.exit_code not in (None, EXIT_VALID, EXIT_THRESHOLD):
         return f"the run is {result.headline}: {result.short_reason}"
     return "the run has not finished" if run.is_unfinished else ""
+
+
+def _why_calls_are_missing(change: Change, base: LatencyStore, run: LatencyStore) -> str:
+    """Return why a figure is incomparable if it leaves out more refused calls in the run than in the base; or ""."""
+    if not (change.above and run.refused.count()) or change.metric == RECOVERY:
+        return ""
+    shares, sizes = [], []
+    for store in (base, run):
+        name = find_request(store, change.operation)
+        missing = store.refused.count(UNNAMED) if name else 0
+        missing += 0 if change.metric == "fail_ratio" else store.refused.count(name)
+        sizes.append(max(1, sum(store.outcomes(name)[:3]) + missing))
+        shares.append(missing / sizes[-1])
+    before, after = shares
+    if after <= before + SURE_Z * _share_noise(before, sizes):
+        return ""
+    return f"the circuit breaker refused {after:.1%} of the run's calls (baseline {before:.1%}), which are left out"
 
 
 def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited: bool) -> str:
@@ -197,6 +219,9 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         needed = f"this requires {LEAST_STRETCHES} faults with a measured recovery in each run"
         return _decide(change, whole, [before, after], needed, blur)
     stores, operation = (base.latency, run.latency), change.operation
+    if any(is_only_of_listeners(store, operation) for store in stores):
+        why = "only test_start or test_stop sent it, which is too little data for a comparison; use a threshold"
+        return Outcome(change.text, UNKNOWN, f"{change.text}: {why}")
     if operation is not None and any(find_metric(store, operation) for store in stores):
         return _judge_metric(change, operation, stores)
     names = [None if operation is None else find_operation(store.operations(), operation) for store in stores]
@@ -400,6 +425,8 @@ def _outcomes(
     ok, failed, unknown, cancelled = store.outcomes(name, start, end)
     if metric in _SHARES and store.timed(name).total:
         ok = store.responses(name, start, end)
+    if metric == "fail_ratio":
+        failed += store.refused.count(name, start, end)
     return ok, failed, unknown, cancelled
 
 

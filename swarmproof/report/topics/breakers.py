@@ -20,7 +20,7 @@ def breaker_lines(found: Breakers, start_ns: int | None) -> list[str]:
     if (more := len(found.changes) - MAX_CHANGES) > 0:
         lines.append(and_more(more, before="... ", after=" changes", number=count))
     lines += [
-        f"{address}: {count(refused)} calls refused (not counted as requests or failures)"
+        f"{address}: {count(refused)} calls refused (not in the table, but in fail_ratio)"
         for address, refused in sorted(found.refused.items())
         if refused
     ]

@@ -6,6 +6,7 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.answers import Value
+from swarmproof.judge.checks.observations import failures_of
 from swarmproof.judge.holding import only_holds
 from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_during, touched_seconds
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
@@ -30,14 +31,24 @@ def clients_text(contents: Contents, replies: Value) -> str:
     connections = connections_summary(contents)
     if only_holds(contents.with_warm_up or contents.latency) and not contents.latency.responses():
         refused = contents.latency.count_in(Role.CONNECT, FAILED)
-        return f"{connections}; {some(refused, 'connection attempt')} failed" if refused else connections
-    return "; ".join(filter(None, [_requests_text(contents, replies), connections]))
+        parts = [connections, f"{some(refused, 'connection attempt')} failed" if refused else ""]
+    else:
+        parts = [_requests_text(contents, replies), connections]
+    return "; ".join(filter(None, [*parts, _listeners_text(contents.latency.listeners)]))
+
+
+def _listeners_text(listeners: LatencyStore) -> str:
+    if not (failed := failures_of(listeners)):
+        return ""
+    return f"{some(failed.total(), 'request')} failed in test_start or test_stop ({name_some(list(failed), 2)})"
 
 
 def _requests_text(contents: Contents, replies: Value) -> str:
     total = contents.latency.summary()
+    refused = contents.latency.refused.count()
+    of_breaker = [f"the circuit breaker refused {some(refused, 'further call')}"] if refused else []
     if not total.count:
-        return "no request was completed"
+        return "; ".join(["no request was completed", *of_breaker])
     parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
     if contents.with_warm_up is not None:
         parts[0] += " after the warm-up"
@@ -64,7 +75,7 @@ def _requests_text(contents: Contents, replies: Value) -> str:
         contents.response_times = _response_times(contents) + _lasting_slowdown(contents)
         if contents.response_times and any(target.is_relayed for target in contents.info.targets):
             contents.response_times += " (including the relay's tunnel)"
-    return "; ".join(filter(None, [", ".join(parts), contents.response_times]))
+    return "; ".join(filter(None, [", ".join(parts), *of_breaker, contents.response_times]))
 
 
 def reply_checks_text(contents: Contents) -> str:

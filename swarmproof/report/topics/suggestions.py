@@ -9,9 +9,11 @@ from swarmproof.core.message import see_failures
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.load.sizing import size_load
+from swarmproof.judge.checks.observations import failures_of
 from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
+from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.load_account import classes_with_long_think_time
@@ -46,7 +48,12 @@ def _for_noted(contents: Contents, noted: list[Finding]) -> Iterator[str]:
     if first.kind != FAILED_REQUESTS and not may_be_consequence:
         yield _for_observation(first)
     succeeded, failed, unknown = contents.latency.outcomes()[:3]
-    if failures and failed and not injected(contents):
+    if (
+        failures
+        and failed
+        and not injected(contents)
+        and not is_overloaded(contents.latency, contents.latency.operations())
+    ):
         yield see_failures(failed / (succeeded + failed + unknown), has_faults=False)
     yield from map(_for_observation, failures[: 2 if first.kind == FAILED_REQUESTS else 1])
 
@@ -68,6 +75,8 @@ def _for_observation(finding: Finding) -> str:
 
 def _for_failures(contents: Contents) -> str:
     """A fault explains failures and an outage, but only a threshold says that they are acceptable."""
+    if failed := failures_of(contents.latency.listeners):
+        return f"see why {name_some(list(failed), 2)} failed in test_start or test_stop, unless that is expected"
     total, after_s = contents.latency.summary(), recovery_time(contents).after_s
     if not injected(contents) or not (total.failed or total.unknown or after_s):
         return "nothing to fix"

@@ -2,9 +2,14 @@
 
 import pytest
 
+from swarmproof.judge.checks.performance.limits import parse
+from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
-from tests.judge.limits.load import Load, judged, ns
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.sample_size import sample_size
+from swarmproof.running.search.capacity.window import Window
+from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 
 def with_listeners():
@@ -53,3 +58,26 @@ def test_records_without_times_decide_only_counts():
     store.add({"clock": read_clock(), "operations": {}, "listeners": [["GET audit", OK, 3], ["GET audit", FAILED, 1]]})
     assert judged(store, "fail_ratio{audit} < 30%") == (True, 0.25)
     assert judged(store, "max{audit} < 1s") == (False, None)
+
+
+@pytest.mark.parametrize(
+    ("limit", "aborts"),
+    [
+        ("max{seed} < 1s", True),
+        ("max{seed} over 3s < 1s", True),
+        ("max{seed} < 3s", False),
+        ("max < 1s", False),
+        ("rate{seed} > 0.01", False),
+    ],
+)
+def test_a_request_of_test_start_can_abort(limit, aborts):
+    watch = Watch(facts_with(f"{limit} abort"))
+    assert bool(watch.missed(with_listeners().store(), ns(8), ns(0), has_workers=False)) is aborts
+
+
+@pytest.mark.parametrize(("name", "passes"), [("seed", True), ("audit", False)])
+def test_a_step_of_a_search_needs_no_more_of_them(name, passes):
+    window = Window(with_listeners().store(), START_S + 1, START_S + 20, START_S + 21)
+    goal = Goal((parse(f"fail_ratio{{{name}}}", "< 1%"),))
+    breaches = list(window.breaches(goal, None))
+    assert (not breaches, sample_size(window, goal, breaches)) == (passes, None)

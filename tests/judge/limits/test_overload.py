@@ -40,3 +40,15 @@ def test_behind_a_breaker_only_failed_trials_convict(faults, trials, verdict):
         load.recorder.record_refused(CALL, load.ns(at_s))
     found, next_step = answer(load)
     assert (found, "--breaker-reset" in next_step) == (verdict, verdict == UNKNOWN)
+
+
+def refused_from_the_start(until_s):
+    load = Session(faults=()).at(CALL, [0], count=100).at(CALL, [0.1], FAILED, count=5).at(CALL, range(until_s, 25))
+    for at_s in range(until_s):
+        load.recorder.record_refused(CALL, load.ns(at_s + 0.2))
+    return load
+
+
+def test_a_breaker_that_opens_at_once_and_stays_open_is_no_pass():
+    found, next_step = answer(refused_from_the_start(25))
+    assert (found, "--breaker-reset" in next_step) == (UNKNOWN, True)

@@ -1,9 +1,19 @@
 """No limit is met by leaving out the calls that a circuit breaker refused."""
 
+import json
+
 import pytest
 
+from swarmproof.judge.checks.performance.limits import parse
+from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.refused_calls import UNNAMED
-from tests.judge.limits.load import Load, judged
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison import gate
+from swarmproof.report.contents import Contents
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.window import Window
+from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 
 @pytest.mark.parametrize(
@@ -35,3 +45,39 @@ def test_fifty_refused_calls(limit, if_named, if_unnamed):
 
 def test_calls_refused_while_the_users_stop_count():
     assert judged(Load().refused("GET /cart", 23, 100).store(), "fail_ratio < 1%") == (False, 0.2)
+
+
+@pytest.mark.parametrize(("name", "count"), [("GET /cart", 0), ("GET /cart", 50), ("GET /new", 50), (UNNAMED, 50)])
+def test_they_abort_a_run_and_fail_a_step_of_a_search(name, count):
+    store = Load().refused(name, 8, count).store()
+    missed = Watch(facts_with("fail_ratio over 5s < 5% abort")).missed(store, ns(10), ns(0), has_workers=False)
+    window = Window(store, START_S, START_S + 20, START_S + 21)
+    breaches = list(window.breaches(Goal((parse("p50", "< 1s"),)), None))
+    assert bool(missed) == bool(breaches) == bool(count)
+    assert window.fail_ratio() == count / (400 + count)
+
+
+@pytest.mark.parametrize(
+    ("change", "name", "outcome"),
+    [
+        ("fail_ratio > +1%", "GET /cart", gate.FAILED),
+        ("fail_ratio > +20%", "GET /cart", gate.KEPT),
+        ("fail_ratio{/items} > +1%", "GET /cart", gate.KEPT),
+        ("fail_ratio{/items} > +1%", UNNAMED, gate.UNKNOWN),
+        ("mean > +10%", "GET /cart", gate.UNKNOWN),
+        ("mean{/items} > +10%", "GET /cart", gate.KEPT),
+    ],
+)
+def test_a_comparison_counts_them(tmp_path, change, name, outcome):
+    base, run = (Contents(RunDirectory(tmp_path), latency=Load().refused(name, 8, count).store()) for count in (0, 30))
+    assert gate.judge_changes([gate.read_change(change)], base, run)[0].outcome == outcome
+
+
+@pytest.mark.parametrize("in_latencies", [0, 100])
+def test_earlier_releases_have_them_only_in_the_log_of_the_breaker(tmp_path, in_latencies):
+    line = {"address": "db:1", "from": "open", "to": "open", "reason": ""}
+    lines = [json.dumps(line | {"at_ns": ns(at_s), "refused": total}) + "\n" for at_s, total in ((8, 40), (9, 100))]
+    (tmp_path / "breaker-standalone.jsonl").write_text("".join(lines))
+    store = Load().refused("GET /cart", 8, in_latencies).store()
+    read_breakers(RunDirectory(tmp_path)).complete(store)
+    assert judged(store, "fail_ratio < 1%") == (False, 0.2)

@@ -7,7 +7,7 @@ from textwrap import shorten
 from typing import Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import SEE_EXAMPLES, TRY
+from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, TRY
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -17,6 +17,7 @@ from swarmproof.judge.holding import holding_classes, only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME, NO_CONNECTION, NO_SUCCESS, OVERLOAD, UNANSWERED_REQUESTS
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import RELAPSE_S
+from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.request_names import VARIABLE, is_folded
@@ -69,7 +70,7 @@ class FailedLoad:
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
                 text = f"{user_class.name} never worked: {self._describe(names, user_class.recorded.requests)}"
-                next_step = self._remedy(user_class.name) or _next_step(names[0])
+                next_step = self._remedy(user_class.name) or self._if_overloaded(names) or _next_step(names[0])
                 yield Observation(FAILED_CLASS, user_class.name, text, next_step=next_step)
             elif _only_raised(user_class):
                 calls = plural(user_class.recorded.raised_calls, "call")
@@ -92,7 +93,11 @@ class FailedLoad:
         who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])
         what = "request of a task" if latency.count_in(Role.SETUP, OK) and not is_unconnected else "request"
         text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
-        return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=self._remedy(None))
+        next_step = self._remedy(None) or self._if_overloaded(names)
+        return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=next_step)
+
+    def _if_overloaded(self, names: Sequence[str]) -> str:
+        return LOWER_LOAD if is_overloaded(self._latency, names) else ""
 
     def _remedy(self, class_name: str | None) -> str:
         """Return the next step for a cause that the clients of this class, or of any, have observed; or ""."""
@@ -153,7 +158,9 @@ class FailedLoad:
                 if _is_systematic(attempts, similar[VARIABLE.sub("#", name)]) and not self._only_met_faults(name):
                     who = f" for {class_name}" if class_name else ""
                     text = f"{name} never succeeded{who} in {grouped(attempts)} attempts: {self._usual_error([name])}"
-                    yield Observation(FAILED_NAME, name, text, next_step=_next_step(name))
+                    yield Observation(
+                        FAILED_NAME, name, text, next_step=self._if_overloaded([name]) or _next_step(name)
+                    )
 
     def _only_met_faults(self, name: str) -> bool:
         """Whether a name failed only during faults that then ended, as a rare task or a second login can."""

@@ -303,7 +303,7 @@ class RunCollector(Collector):
             yield _counters(f"swarmproof_circuit_breaker_{counted}", f"Transitions to {name}.", counts, "address")
         yield state
         refused = {(address,): found.refused[address] for address in found.addresses()}
-        text = "Calls that circuit breakers refused: neither requests nor failures."
+        text = "Calls that circuit breakers refused. They are not among the requests."
         yield _counters("swarmproof_circuit_breaker_refused", text, refused, "address")
 
 

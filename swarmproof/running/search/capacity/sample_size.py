@@ -8,6 +8,7 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners
 from swarmproof.judge.checks.performance.limits import RATIOS, Limit
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.report.comparison.variation import LEAST_BEYOND, least_samples
@@ -32,14 +33,19 @@ class SampleSize(NamedTuple):
 def sample_size(window: Window, goal: Goal, breaches: Sequence[Breach]) -> SampleSize | None:
     """Return the size that decides: the smallest of a pass, the largest of a failure. None if a failure needs none."""
     if not breaches:
-        sizes = (SampleSize(_counts(window, limit)[0], _needed(limit)) for limit in goal.limits)
-        return min(sizes, key=lambda size: size.share)
+        sizes = (SampleSize(_counts(window, limit)[0], _needed(limit)) for limit in _of_load(window, goal))
+        return min(sizes, key=lambda size: size.share, default=None)
     of_breaches = list(_of_breaches(window, goal, breaches))
     return None if None in of_breaches else max(filter(None, of_breaches), key=lambda size: size.share)
 
 
+def _of_load(window: Window, goal: Goal) -> list[Limit]:
+    """A longer step adds nothing to the requests of `test_start` and `test_stop`."""
+    return [limit for limit in goal.limits if not is_only_of_listeners(window.store, limit.operation)]
+
+
 def _of_breaches(window: Window, goal: Goal, breaches: Sequence[Breach]) -> Iterator[SampleSize | None]:
-    limits = {name_of(limit): limit for limit in (DEFAULT_FAILURES, *goal.limits)}
+    limits = {name_of(limit): limit for limit in (DEFAULT_FAILURES, *_of_load(window, goal))}
     for breach in breaches:
         if breach.limit == SHORTFALL and not goal.by_rate:  # nothing succeeded, perhaps because all users were thinking
             present, bad = _counts(window, DEFAULT_FAILURES)
@@ -77,7 +83,7 @@ def _counts(window: Window, limit: Limit) -> tuple[int, int]:
         return 0, 0
     if not samples.info:
         if limit.metric in RATIOS:
-            refused = samples.total_of(samples.refusals)
+            refused = samples.total_of(samples.refusals) + samples.refused_calls
             return sum(samples.outcomes) + refused, sum(samples.outcomes[1:]) + refused
         total, above = samples.times.total, samples.times.above(limit.value * 1e6).total
     elif limit.metric in RATIOS:

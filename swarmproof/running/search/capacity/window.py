@@ -11,13 +11,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limit_names import find_request
+from swarmproof.judge.checks.performance.limit_names import find_request, is_only_of_listeners, store_for
 from swarmproof.judge.checks.performance.limits import Limit
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
 from swarmproof.records.measurements.evidence import TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
+from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal
 
 #: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
@@ -53,7 +54,7 @@ class Window:
         intervals = self.store.evidence.intervals
         return [
             name
-            for name in self.store.operations()
+            for name in sorted({*self.store.operations(), *self.store.refused.operations()} - {UNNAMED})
             if not self.store.evidence.is_connection_attempt(name) and name not in intervals
         ]
 
@@ -90,9 +91,15 @@ class Window:
         return (failed + unknown) / (ok + failed + unknown) if failed + unknown else 0.0
 
     def _counts(self, names: Sequence[str]) -> tuple[int, int, int]:
-        """How many requests succeeded, failed and went unanswered. Of events with a time of 0, only failures count."""
+        """How many requests succeeded, failed and went unanswered. Of events with a time of 0, only failures count.
+
+        A call that a circuit breaker refused has failed. One without a name may have had any.
+        """
         rows = [self.store.outcomes(name, self.start, self.end) for name in names]
-        return self._successes(names, self.start, self.end), sum(row[1] for row in rows), sum(row[2] for row in rows)
+        failed = sum(row[1] for row in rows)
+        if names:
+            failed += sum(self.store.refused.count(name, self.start, self.end) for name in (*names, UNNAMED))
+        return self._successes(names, self.start, self.end), failed, sum(row[2] for row in rows)
 
     def times(self, kind: str = RESPONSE) -> Histogram:
         return merge([self.store.histogram(name, kind, self.start, self.until) for name in self.names])
@@ -102,6 +109,9 @@ class Window:
         return times.sum_us / times.total / 1e6 if times.total else 0.0
 
     def measure(self, limit: Limit) -> float | None:
+        if is_only_of_listeners(self.store, limit.operation):
+            seconds = (named := store_for(self.store, limit.operation)).seconds()
+            return measure(named, limit, [(seconds[0], seconds[-1] + 1)])
         return measure(self.store, limit, [(self.start, self.until)], self.store.span())
 
     def breaches(self, goal: Goal, offered_per_s: float | None, *, needs_samples: bool = True) -> Iterator[Breach]:
