@@ -157,8 +157,8 @@ def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
 
 
 def _undermines(finding: Finding, question: Question) -> bool:
-    """An unsound test leaves every pass open, except that lag changes no count of writes."""
-    is_harmless = question == DATA and _only_distorts_times(finding)
+    """An unsound test leaves every pass open, except that lag changes no reply and no count of writes."""
+    is_harmless = question in (REPLIES, DATA) and _only_distorts_times(finding)
     return finding.question == TEST and finding.effect in FAILING and not is_harmless
 
 

@@ -17,6 +17,10 @@ FEATURES = {
         "running/rehearsal/test_try.py::test_each_task_runs_once_in_order",
         "running/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",
     ),
+    "stalls of the generator": (
+        "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[healthy-0]",
+        "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[lossy-0]",
+    ),
     # Users
     "--fast-requests": both("end_to_end/test_fast_requests.py::test_a_healthy_and_a_lossy_ledger_match_the_server"),
     "EnvelopeUser, the engine": (

@@ -13,6 +13,7 @@ from swarmproof.judge.kinds import (
     DIFFERENT_LOAD,
     GENERATOR_TROUBLE,
     LAG,
+    LAG_TOLERANCE,
     LOST_WORKER,
     NO_WORKER_LEFT,
     RETURNED_WORKER,
@@ -20,9 +21,11 @@ from swarmproof.judge.kinds import (
     UNEVEN_LOAD,
     UNFINISHED_RUN,
 )
-from swarmproof.judge.verdict import VALID, Examined, grouped
+from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
+from swarmproof.records.measurements.generator_stalls import LONG_STALL_S, Stall
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -34,8 +37,12 @@ if TYPE_CHECKING:  # a load that has thresholds needs no histories
 
 NAME = "generator"
 
-#: An event loop that wakes users later than this (p99) is the bottleneck: latencies are then its own, not the server's.
+#: An event loop that wakes users later than this (p99) is the bottleneck, unless that comes from brief stalls.
 MAX_HUB_LAG_S = 0.25
+#: Long stalls are brief if they add up to no more than this, or to no more of the load than may be missing.
+_BRIEF_S = 3.0
+#: A process that was stalled for more than this share of the time was overloaded, however short the load was.
+_MOSTLY = 0.5
 
 #: A CPU limit stops a pod for up to 100 ms at a time, which stays below that lag. A worker that is stopped for more
 #: than this share of its time has those pauses in its 95th and higher percentiles.
@@ -74,13 +81,6 @@ def assess(case: "Case") -> Assessment | None:
         )
     if load.rate_counts == TASKS:
         troubles += _of_tasks(case, sizing)
-    if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
-        troubles.append(
-            Message(
-                f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times",
-                "raise `cpu_limit` in [load.kubernetes], or add workers",
-            )
-        )
     found = list(_of_workers(load, case.info.ending))
     not_checked = []
     if load.unsent_files:
@@ -110,6 +110,9 @@ def assess(case: "Case") -> Assessment | None:
         evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
         not_checked.append(blocked)
     reason = "the remaining workers kept up" if lost else "the generator kept up and no worker was lost"
+    if stalls := long_stalls(case.latency):
+        evidence["long_stalls"] = len(stalls)
+        reason += f", apart from {plural(len(stalls), 'stall')}"
     if advice := load.generator_advice:
         reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
@@ -120,6 +123,24 @@ def assess(case: "Case") -> Assessment | None:
     return apply_rulings(result, Accounting(case).rule_on(observations))
 
 
+def long_stalls(latency: LatencyStore | None) -> list[Stall]:
+    """Return the long stalls during the load, including its warm-up."""
+    if latency is None:
+        return []
+    span = latency.span()
+    stalls = latency.evidence.stalls.long(span.begin_s, span.end_s)
+    return [stall for stall in stalls if stall.overlap_s(span.begin_s, span.end_s) > LONG_STALL_S]
+
+
+def was_bottleneck(load: LoadInfo) -> bool:
+    """Whether the generator's lag puts the whole run in doubt, because it lasted or came from a blocking client."""
+    if (load.hub_lag_p99_s or 0.0) <= MAX_HUB_LAG_S:
+        return False
+    if (stalls := load.stalls) is None or stalls.blocking_call:
+        return True
+    return stalls.share > _MOSTLY or (stalls.long_s > _BRIEF_S and stalls.long_share > MAX_MISSING_SHARE)
+
+
 def was_held_up(load: LoadInfo) -> bool:
     """Whether the generator used too little CPU to have caused its own lag."""
     is_throttled = (load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE
@@ -127,6 +148,8 @@ def was_held_up(load: LoadInfo) -> bool:
 
 
 def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
+    if info.load.stalls and info.load.stalls.blocking_call:
+        return "use a client that cooperates with gevent, or make that call in gevent.get_hub().threadpool"
     for_processes = advice_on_processes(sizing, info)
     if was_held_up(info.load):
         return f"{REMEDY_IF_HELD_UP}; then {for_processes}" if for_processes else REMEDY_IF_HELD_UP
@@ -145,13 +168,21 @@ def _missed_arrivals(info: RunInfo, sizing: Sizing, text: str) -> Message:
 
 def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
     load = info.load
-    if (lag_s := load.hub_lag_p99_s or 0.0) > MAX_HUB_LAG_S:
+    if (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
+        text = f"a worker's CPU limit stopped it for {throttled:.0%} of the time, which is part of the response times"
+        step = "raise `cpu_limit` in [load.kubernetes], or add workers"
+        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=step)
+    if was_bottleneck(load):
+        lag_s = load.hub_lag_p99_s or 0.0
         why = f"its event loop woke up to {lag_s:.2f} s late"
-        if was_held_up(load):
+        if load.stalls and load.stalls.blocking_call:
+            why = f"a call in {load.stalls.blocking_call} blocked all users for up to {load.hub_lag_max_s or 0:.1f} s"
+        elif was_held_up(load):
             used = f"it used only {load.generator_cpu_share:.0%} of a core"
             why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
         text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
-        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=remedy_for_lag(info, sizing))
+        step = f"{remedy_for_lag(info, sizing)}; to accept the delays, add --tolerate {LAG_TOLERANCE}"
+        yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=step)
 
 
 def _some(paths: Sequence[str]) -> str:
@@ -163,7 +194,9 @@ def _of_tasks(case: "Case", sizing: Sizing) -> Iterator[Message]:
     load = case.info.load
     issued, unissued = load.issued or 0, load.unissued or 0
     length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
-    if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * _MAX_BACKLOG_S):
+    stalled_s = case.latency.evidence.stalls.lateness_s((load.end_ns or 0) / 1e9, _MAX_BACKLOG_S) if case.latency else 0
+    backlog_s = _MAX_BACKLOG_S + stalled_s
+    if length_s > 0 and unissued > max(2, (issued + (load.dropped or 0) + unissued) / length_s * backlog_s):
         yield _missed_arrivals(
             case.info, sizing, f"{grouped(unissued)} tasks were due and had no free user when the load ended"
         )

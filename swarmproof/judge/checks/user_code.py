@@ -20,6 +20,7 @@ from swarmproof.judge.kinds import NEVER_WORKED, NO_CONNECTION, UNPROVEN_RECOVER
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.reconnects import Omission
+from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
@@ -171,6 +172,12 @@ def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
         return Omission.SETUP
     if not place.is_check or what.after_loss.total() < what.count:
         return None
+    if case.latency and (timeouts := possible_timeouts(case.latency)):
+        accounting = Accounting(case)
+        unexplained = {at_s: count for at_s, count in what.after_loss.items() if not _in_fault(accounting, at_s)}
+        is_near = all(timeouts.keys() & {at_s - 1, at_s, at_s + 1} for at_s in unexplained)
+        if is_near and 0 < sum(unexplained.values()) <= timeouts.total():
+            return Omission.READ
     first_s = min(what.after_loss, default=0)
     causes = (
         outage.script_cause for impact in case.impacts if impact.first <= first_s for outage in impact.outages.values()

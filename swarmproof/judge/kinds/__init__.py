@@ -65,6 +65,7 @@ NO_FAILOVER: Final = "no failover"
 
 #: The subject of generator trouble that distorts only times.
 LAG: Final = "event loop lag"
+LAG_TOLERANCE: Final = "lag"
 
 #: The tolerance for load that is meant to exceed the system's capacity.
 OVERLOAD: Final = "overload"

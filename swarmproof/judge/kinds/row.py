@@ -37,7 +37,8 @@ class Kind:
     stops_all_requests: bool = False
     #: Whether it only limits a pass, so that equally bad findings come first.
     is_minor: bool = False
-    #: The subjects with which it distorts response times, but no count of writes.
+    #: The subjects with which it distorts response times, but no reply or count of writes. If it has such subjects,
+    #: its tolerances explain no other.
     timing_subjects: tuple[str, ...] = ()
     #: Whether a pass of this kind makes the answer to its question "unknown".
     leaves_answer_open: bool = False

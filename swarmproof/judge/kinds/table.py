@@ -529,7 +529,8 @@ KINDS: Final[dict[str, Kind]] = {
     load.NOT_RECONNECTED: Kind(TEST, "A script kept using a lost connection for over 3 s", effect=NOTED, by_fault=True),
     load.DOUBTFUL_ASSERT: Kind(
         REPLIES,
-        "An `assert` failed after the script had kept a lost connection, or reconnected without its login",
+        "An `assert` failed after the script had kept a lost connection or reconnected without its login, or after a "
+        "timeout in a stall of the generator",
         effect=UNKNOWN,
         by_fault=True,
         remedy="reconnect after a lost connection, and log in from `on_connect`",
@@ -799,10 +800,12 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.GENERATOR_TROUBLE: Kind(
         TEST,
-        "The generator fell behind, ran out of a resource, or could not run some users",
+        "The generator fell behind, ran out of a resource, or could not run some users. Only lag can be tolerated",
         effect=UNKNOWN,
         remedy="add workers or users, or lower the rate",
+        tolerances=(kinds.LAG_TOLERANCE,),
         timing_subjects=(kinds.LAG,),
+        is_always_listed=True,
     ),
     kinds.SURPLUS_ARRIVALS: Kind(TEST, "The workers sent more requests than `--rate` asked for", effect=NOTED),
     # The results of checks.

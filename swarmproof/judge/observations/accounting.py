@@ -87,6 +87,8 @@ class Accounting:
         if fault := self.fault_behind(observation):
             return f"the fault {fault.title}"
         kind = kind_of_observation(observation.kind)
+        if kind.timing_subjects and observation.subject not in kind.timing_subjects:
+            return ""
         for tolerance in self.tolerances:
             if tolerance.name in kind.tolerances and tolerance.subject in (None, observation.subject):
                 return f"the tolerance {tolerance}"

@@ -3,6 +3,7 @@
 import difflib
 from typing import NamedTuple
 
+from swarmproof.judge.kinds import LAG_TOLERANCE
 from swarmproof.judge.kinds.table import KINDS
 from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import split_tolerance
@@ -33,4 +34,6 @@ def parse_tolerance(text: str) -> Tolerance:
         )
     if name == LOST_WORKERS_TOLERANCE and subject is not None:
         raise ValueError(f"{text!r} cannot name a worker, because their names change; write {name}")
+    if name == LAG_TOLERANCE and subject is not None:
+        raise ValueError(f"{text!r} cannot have a subject, because lag delays all requests; write {name}")
     return Tolerance(name, subject)

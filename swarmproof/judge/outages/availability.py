@@ -14,7 +14,9 @@ from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.message_ages import bursts_without_ages
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
+from swarmproof.judge.stall_discount import StallDiscount
 from swarmproof.records.measurements.bursts import GAP_NS, TOUCHING_S, WAIT_NS, Burst, Ending
+from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 
 #: Successes: the first and the last time, and a count that is negative if they were withdrawn.
@@ -150,7 +152,8 @@ class Availability(Timeline):
         if cutoff_s < math.inf:
             successes = [burst for burst in successes if burst[0] <= cutoff_s]
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
-        usual = self.histogram(None, self.usual_until)
+        self.stalls = latency.evidence.stalls
+        usual = self.usual_times(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
         self.usual_s = usual.percentile_us(99) / US_PER_S
         # The first responses may be those that hung, or have the age of messages from before the load.
@@ -168,6 +171,11 @@ class Availability(Timeline):
         ]
         if cutoff_s < math.inf:
             others = list(self._cut_off(others, cutoff_s, stalled_s))
+        self.successes = Successes(successes)
+        #: The requests that a long stall of the generator held up, as they were measured. They prove no outage.
+        self.held_up: list[Sign] = []
+        if self.stalls.long():
+            others = list(self._since_stalls(others, stalled_s))
         if faults_s:
             slow = sorted(
                 (burst.first_ended_s, _took_s(burst))
@@ -175,7 +183,6 @@ class Availability(Timeline):
                 if burst.ending == Ending.SUCCEEDED
             )
             others = [self._since_fault(burst, faults_s, slow) for burst in interruptible(others)]
-        self.successes = Successes(successes)
         self.failures = sorted(
             self._failures(burst, stalled_s) for burst in interruptible(others) if burst.ending != Ending.SUCCEEDED
         )
@@ -216,6 +223,21 @@ class Availability(Timeline):
         """Return those of these seconds that have a success or a failure."""
         give_way()
         return self._active[bisect_left(self._active, first) : bisect_left(self._active, stop)]
+
+    def caught_up_s(self, at_s: float) -> float:
+        """Return from when on successes were answered after this moment: the generator may have been stalled then."""
+        return max(
+            [at_s, *(min(stall.end_s, at_s + stall.longest_s) + GAP_S for stall in self.stalls.long(at_s, at_s))]
+        )
+
+    def usual_times(self, first: int | None, stop: int) -> Histogram:
+        """Return the response times of these seconds without long stalls, which would make a hang look usual."""
+        since = max(first or 0, int(self.begin_s) - 1)
+        if not (stalls := self.stalls.long(since - HANGS_S, stop)):
+            return self.histogram(first, stop)
+        discount = StallDiscount(self.latency, stalls, self.histogram, [(since, stop)])
+        discount.floor_us = discount.floor_us or self.histogram(None, None).min_us
+        return discount.times(since, stop)
 
     def median_s(self, first: int, stop: int) -> float:
         """Return the median service time of these seconds, or 0 unless most requests succeeded."""
@@ -306,6 +328,36 @@ class Availability(Timeline):
             elif cutoff_s - burst.first_sent_s > overdue_s:
                 sent_s = burst.first_sent_s, min(burst.last_sent_s, cutoff_s)
                 yield Burst(Ending.ABANDONED, burst.requests, cutoff_s, cutoff_s, *sent_s)
+
+    def _since_stalls(self, bursts: Iterable[Burst], stalled_s: float) -> Iterator[Burst]:
+        """Date requests from the end of a stall that met them before they were overdue, and fill `held_up`.
+
+        A failure is left out if the stall may have made it a timeout, and the name worked afterwards.
+        """
+        for burst in interruptible(bursts):
+            stalls = self.stalls.long(burst.first_sent_s, burst.last_ended_s) if _took_s(burst) else []
+            is_failure = burst.ending in _FAILING
+            if not stalls or (is_failure and any(stall.is_blocking for stall in stalls)):
+                yield burst
+                continue
+            dated = burst._replace(
+                first_sent_s=self._resumed_s(burst.first_sent_s, burst.first_ended_s, stalled_s),
+                last_sent_s=self._resumed_s(burst.last_sent_s, burst.last_ended_s, stalled_s),
+            )
+            worked_s = self.successes.after(dated.first_sent_s)
+            is_excused = is_failure and _took_s(dated) <= stalled_s and worked_s < math.inf
+            if is_excused or (dated != burst and _took_s(burst) > stalled_s):
+                sent_s, ended_s, ending = burst.first_sent_s, burst.last_ended_s, None if is_excused else burst.ending
+                self.held_up.append(Sign(sent_s, min(ended_s, worked_s), burst.requests, sent_s, ended_s, ending))
+            if not is_excused:
+                yield dated
+
+    def _resumed_s(self, sent_s: float, ended_s: float, stalled_s: float) -> float:
+        since_s = sent_s
+        for stall in self.stalls.within(sent_s, ended_s):
+            if stall.begin_s <= since_s + stalled_s:
+                since_s = min(stall.end_s, ended_s)
+        return min(since_s, sent_s + stalled_s + self.stalls.delay_s(sent_s, ended_s))
 
     def _was_overdue(self, burst: Burst, stalled_s: float) -> bool:
         """Whether requests had waited for longer than replies take when their users were stopped."""

@@ -1,13 +1,16 @@
 """The data that the live page and the report both draw: a timeline's points, and the outage bands of a fault."""
 
+import heapq
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
+from swarmproof.records.measurements.generator_stalls import LONG_STALL_S
 from swarmproof.records.measurements.histogram import merge
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 
 #: The column of outages.csv that lists a fault's outages, and how many: CSV readers limit the size of a cell.
@@ -109,3 +112,24 @@ def outage_bands(fault: FaultRecord, row: Mapping[str, str], requested_s: float,
     else:
         periods = [(0.0, fault.figures.get("recovery_s", fault.figures.get("first_ack_s")) or 0.0)]
     return [(round(requested_s + begin, 3), round(requested_s + end, 3)) for begin, end in periods if end > begin]
+
+
+def stall_bands(latency: LatencyStore, zero_s: float) -> list[Period]:
+    """Return the long stalls of the generator since `zero_s`, on an axis that begins then. Of many, the longest."""
+    stalls = heapq.nlargest(
+        MAX_PERIODS, latency.evidence.stalls.long(zero_s + LONG_STALL_S), lambda stall: stall.length_s
+    )
+    return sorted((round(max(stall.begin_s - zero_s, 0), 3), round(stall.end_s - zero_s, 3)) for stall in stalls)
+
+
+def beside_stalls(outages: Iterable[Period], stalls: Sequence[Period]) -> list[Period]:
+    """Cut a stall off each end of an outage's band. One in the middle has signs of the outage on both sides."""
+    bands = []
+    for begin_s, end_s in interruptible(outages):
+        first_s = max(
+            [begin_s, *(to_s for from_s, to_s in stalls if from_s - LONG_STALL_S <= begin_s and from_s < end_s)]
+        )
+        last_s = min([end_s, *(from_s for from_s, to_s in stalls if end_s <= to_s + LONG_STALL_S and begin_s < to_s)])
+        if first_s <= last_s:
+            bands.append((first_s, last_s))
+    return bands

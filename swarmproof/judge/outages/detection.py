@@ -76,6 +76,8 @@ class Outage:
     timed_out_s: float = 0.0
     #: With `OPEN`: whether it missed the deadline only by the lack of irregular pushes.
     may_be_idle: bool = False
+    #: With `OPEN`: whether a stall of the generator hides if it worked again by the deadline.
+    has_stall_at_deadline: bool = False
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""
@@ -113,7 +115,7 @@ class Outage:
 
     @property
     def proven_until_s(self) -> float:
-        """The same as `last_s`, without the waits for irregular pushes."""
+        """The same as `last_s`, without the waits for irregular pushes or for a stalled generator."""
         return max((part.proven_until_s for part in self.incidents), default=0.0)
 
 
@@ -245,6 +247,7 @@ def examine(
             impact.outages[name] = _outage(line, impact, incidents[first:stop] + stalled)
         if worked_s < math.inf and not only_slows(impact.fault):
             harmed_s = [*_harmed(line, impact, had_outage=stop > first), *_trickle(line, impact, name)]
+            harmed_s += [wait.last_s for wait in _held_up_in_outage(line, impact, incidents[first:stop])]
             impact.harmed_until_s[name] = max(harmed_s, default=0.0)
 
 
@@ -265,8 +268,7 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
         delay_s = HANGS_S + STALL_FACTOR * line.median_s(
             int(impact.begin_s) + 1, int(min(impact.healed_s, impact.stop))
         )
-    worked_s = line.successes.after(impact.injected_s + IN_FLIGHT_S)
-    first_until_s = max(impact.begin_s + HANGS_S, min(max(worked_s, impact.injected_s + HANGS_S), impact.healed_s))
+    first_until_s = _first_until_s(line, impact)
     for wait in line.waits_in(impact.begin_s - line.longest_s, impact.next_s):
         is_delayed = wait.ending == Ending.SUCCEEDED and wait.last_s - wait.first_s < delay_s
         if wait.last_s < impact.begin_s - line.blur_s or is_delayed:
@@ -280,6 +282,18 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
         is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= impact.bound_s
         if is_first or (is_hang(line, wait) and (is_soon or is_endless) and wait.first_s < line.end_s - HANGS_S):
             yield wait
+
+
+def _first_until_s(line: Availability, impact: Impact) -> float:
+    """Return until when requests are among the first after a fault, so that any unusual wait of theirs is an outage."""
+    worked_s = line.successes.after(line.caught_up_s(impact.injected_s) + IN_FLIGHT_S)
+    return max(impact.begin_s + HANGS_S, min(max(worked_s, impact.injected_s + HANGS_S), impact.healed_s))
+
+
+def _held_up_in_outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -> list[Sign]:
+    """Return the requests that a stall of the generator held up, and that the fault may have harmed as well."""
+    until_s = max([_first_until_s(line, impact), *(part.end_s for part in incidents)])
+    return [wait for wait in line.held_up if impact.begin_s < wait.last_s and wait.sent_s < min(until_s, impact.next_s)]
 
 
 def _stuck_since_s(line: Availability, impact: Impact, until_s: float) -> float | None:
@@ -305,6 +319,9 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
     failed = line.counts(impact.first, impact.stop).failed + count_of(
         burst for burst in pending if burst.ended_s >= impact.first
     )
+    failed += count_of(
+        sign for sign in line.held_up if sign.ending is None and impact.first <= sign.ended_s < impact.stop
+    )
     outage = Outage(State.WORKS, failed, [], is_exact=not blur_s, has_ended=all(part.has_ended for part in found))
     outage.has_resumed = successes.between(impact.injected_s + HANGS_S + blur_s, min(impact.next_s, deadline_s)) > 0
     outage.set_incidents(found, impact.begin_s)
@@ -318,13 +335,16 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
 
     late = list(filter(misses_deadline, found))
     if late and all(part.proven_until_s < deadline_s for part in late):
-        outage.state, outage.may_be_idle = State.OPEN, True
+        outage.state, outage.may_be_idle = State.OPEN, any(part.idle_since_s < deadline_s for part in late)
+        outage.has_stall_at_deadline = not outage.may_be_idle
     elif late:
         outage.state = State.FAILS
         if all(part.symptom in (FAILED, HUNG) for part in found):
             outage.stuck_since_s = _stuck_since_s(line, impact, outage.last_s)
     elif not outage.has_ended:
         outage.state = State.OPEN
+    elif _is_deadline_in_stall(line, impact, found):
+        outage.state, outage.has_stall_at_deadline = State.OPEN, True
     elif not found and worked_s == math.inf:
         # Its failures may be too few to tell from its usual ones.
         outage.has_ended = not line.failures_in(impact.begin_s, math.inf)
@@ -332,6 +352,16 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
         if not outage.has_ended:
             outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), impact.begin_s)
     return outage
+
+
+def _is_deadline_in_stall(line: Availability, impact: Impact, incidents: Sequence[Incident]) -> bool:
+    """Whether a name may still have been down when a stall began that outlasted the deadline."""
+    deadline_s = impact.deadline_s
+    if deadline_s >= impact.next_s or not (stalls := line.stalls.long(deadline_s, deadline_s)):
+        return False
+    if any(part.last_s >= stalls[0].begin_s - HANGS_S and part.first_s < deadline_s < part.end_s for part in incidents):
+        return True
+    return any(wait.sent_s <= impact.healed_s and deadline_s < wait.last_s for wait in line.held_up)
 
 
 def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator[float]:

@@ -97,7 +97,8 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
     disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
     for name in tracked("analysing outages", requests.names):
-        stalls = [stall for stall in find_stalls(latency.evidence.streams, name, disturbed) if not stall.is_suspicion]
+        stalls = find_stalls(latency.evidence.streams, name, disturbed, generator=latency.evidence.stalls)
+        stalls = [stall for stall in stalls if not stall.is_suspicion]
         stalls = [replace(stall, has_ended=False) if stall.end_s > requests.cutoff_s else stall for stall in stalls]
         examine(name, timeline(requests.subjects.get(name, [name])), whole, impacts, stalls)
     incidents = sorted(known, key=_FIRST_S)
@@ -158,6 +159,8 @@ def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
     restarted_s = impact.injected_s + (fault.figures.get("away_s") or 0)
     healed_s = min(fault.healed_ns / NS_PER_S - GAP_S, impact.next_s, whole.end_s)
     end_s = (min(restarted_s, healed_s) if restarted_s > begin_s else healed_s) - whole.blur_s
+    if (caught_up_s := whole.caught_up_s(impact.injected_s)) < end_s:
+        begin_s = max(begin_s, caught_up_s)
     if not begin_s + whole.blur_s < end_s <= (resumed_s := whole.successes.after(begin_s)):
         return []
     outages = outages_around(ALL_NAMES, whole, [(begin_s, begin_s)], [impact.begin_s, impact.next_s])

@@ -71,8 +71,12 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     proven = [_since_fault(incident, faults_s) for incident in found if not incident.is_suspicion]
     found = narrowed(proven, filter(is_witness, pooled))
     streams = latency.evidence.streams
-    for stall in (stall for name in interruptible(streams.by_name) for stall in find_stalls(streams, name)):
-        if not demand.was_late(int(stall.begin_s), int(stall.end_s)):
+    for stall in (
+        stall
+        for name in interruptible(streams.by_name)
+        for stall in find_stalls(streams, name, generator=latency.evidence.stalls)
+    ):
+        if not demand.may_have_stalled(int(stall.begin_s), int(stall.end_s)):
             (suspicions if stall.is_suspicion else found).append(stall)
     explained = {member for outage in found for member in subjects.get(outage.name, ())}
     for outage in heapq.nlargest(_MAX_TOGETHER, pooled, key=lambda outage: (outage.name, outage.length_s)):
@@ -106,9 +110,12 @@ def _outages(
     latency, worked, bound_s = line.latency, line.good[0], requests.bound_s
     troubles = failing_unexpectedly(line, is_whole_load=name == ALL_NAMES or latency.operations() == [name])
     if name not in latency.evidence.intervals:  # those are no response times
-        troubles |= {hang: proof for hang, proof in hanging_unexpectedly(line, bound_s) if not demand.was_late(*hang)}
+        for hang, is_proven in hanging_unexpectedly(line, bound_s):
+            if not demand.may_have_stalled(*hang):
+                stalled_s = line.stalls.delay_s(*hang) if line.stalls.long(*hang) else 0.0
+                troubles[hang] = is_proven and hang[1] - hang[0] - stalled_s >= HANGS_S
         for held in held_together(line):
-            if not demand.was_late(*held):
+            if not demand.may_have_stalled(*held):
                 yield Incident(name, HUNG, *held, *held, True, held[0], is_partial=True, is_suspicion=True)
     proven = [period for period, is_proven in troubles.items() if is_proven]
     for outage in outages_around(name, line, troubles, cuts_s, whole):

@@ -11,6 +11,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK
 from swarmproof.records.measurements.bursts import Ending
+from swarmproof.records.measurements.generator_stalls import Stalls
 
 #: Begin and end, in seconds of the monotonic clock.
 Period = tuple[float, float]
@@ -65,11 +66,13 @@ class Incident:
     has_blocked_users: bool = False
     #: From when on its only sign is the lack of irregular pushes; 0 if it has no other.
     idle_since_s: float = math.inf
+    #: From when on a stall of the generator may have kept the users from seeing its end.
+    unobserved_since_s: float = math.inf
 
     @property
     def proven_until_s(self) -> float:
         """Until when it is known to have lasted; 0 if the server may have been idle throughout."""
-        return min(self.last_s, self.idle_since_s)
+        return min(self.last_s, self.idle_since_s, self.unobserved_since_s)
 
     @property
     def is_doubtful(self) -> bool:
@@ -85,6 +88,13 @@ class Incident:
     def at_least_s(self) -> float:
         """How long it lasted at least."""
         return 0.0 if self.is_doubtful else max(self.proven_until_s - self.first_s, 0.0)
+
+    def with_stalls(self, stalls: Stalls) -> "Incident":
+        """Widen its bounds if a stall of the generator may have delayed the success before it, or its last sign."""
+        begin_s, late_s = self.begin_s, stalls.lateness_s(self.last_s)
+        if stalls.long(begin_s - GAP_S, begin_s):
+            begin_s -= stalls.lateness_s(begin_s, GAP_S)
+        return replace(self, begin_s=begin_s, unobserved_since_s=self.last_s - late_s if late_s else math.inf)
 
     def lies_within(self, begin_s: float, end_s: float, spare_s: float = STALLED_S) -> bool:
         """Whether all its requests failed or waited in this period."""
@@ -131,6 +141,7 @@ def outages_around(
             down_s = max(first_s, _down_s(part))
             bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
             found = Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
+            found = found.with_stalls(line.stalls)
             proven = [sign for sign in part if not line.may_be_idle(sign)]
             yield found if len(proven) == len(part) else replace(found, idle_since_s=max(_down_s(proven) - blur_s, 0))
 
@@ -213,5 +224,7 @@ def narrowed(outages: Sequence[Incident], others: Iterable[Incident] = ()) -> li
         end_s = max(outage.last_s, min(other.end_s for other in shared))
         alike = [outage, *(other for other in shared if other.lies_within(begin_s - GAP_S, end_s, 0))]
         first_s, last_s = max(begin_s, min(other.first_s for other in alike)), max(other.last_s for other in alike)
-        found.append(replace(outage, begin_s=begin_s, end_s=end_s, first_s=first_s, last_s=last_s, has_ended=True))
+        bounded = replace(outage, begin_s=begin_s, end_s=end_s, first_s=first_s, last_s=last_s, has_ended=True)
+        observed_s = max(min(other.last_s, other.unobserved_since_s) for other in alike)
+        found.append(replace(bounded, unobserved_since_s=observed_s if observed_s < last_s else math.inf))
     return found

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from swarmproof.core.message import LOWER_LOAD, Message
 from swarmproof.judge.outages.periods import Period
+from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.refused_calls import UNNAMED
@@ -26,6 +27,9 @@ class Omission(Enum):
         "the circuit breaker kept the users from trying again", "lower --breaker-reset, or run without --breaker"
     )
     PACE = Message("the load exceeded the server's rate limit or capacity, as it had before", LOWER_LOAD)
+    READ = Message(
+        "the generator stalled, and may have missed the reply to the request before it", REPEAT_WITHOUT_STALLS
+    )
 
 
 class ScriptCause(NamedTuple):

@@ -102,7 +102,14 @@ class Demand:
         return replace(found, has_blocked_users=self._were_blocked(gap))
 
     def was_late(self, first_s: float, last_s: float) -> bool:
-        """Whether the load generator itself stood still for much of this period."""
+        """Whether the load generator was stalled for much of this period, which is known only in whole seconds."""
+        delay_s = self._latency.evidence.stalls.delay_s(first_s, last_s + 1)
+        return delay_s >= max(last_s - first_s - 1, 1) / 2 or self.may_have_stalled(first_s, last_s)
+
+    def may_have_stalled(self, first_s: float, last_s: float) -> bool:
+        """The same for a run of a release up to 0.4.0, which recorded no stalls for the timelines to leave out."""
+        if self._load.stalls is not None:
+            return False
         lag_s = max(self._load.hub_lag_max_s or 0, self._load.unmeasured_lag_max_s or 0)
         is_long = lag_s >= (last_s - first_s - 1) / 2
         return is_long and any(int(first_s) <= second <= last_s + 1 for second in self._load.lagged_seconds)

@@ -23,6 +23,7 @@ from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.periods import IDLE, STALLED, Incident, Period
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import HANG_FACTOR
+from swarmproof.records.measurements.generator_stalls import Stalls
 from swarmproof.records.measurements.stream_waits import ANSWERED, HEARTBEAT, STOPPED, StreamWaits, WaitKey, Waits
 
 _Table = Mapping[WaitKey, Waits]
@@ -80,13 +81,21 @@ class _Usual:
         return self._longest_s[list(spent)[bisect_left(sums_s, share * sums_s[-1])]]
 
 
-def find_stalls(streams: StreamWaits, name: str, disturbed: Sequence[Period] = ()) -> list[Incident]:
-    """Return the stalls of one request name, in order. No wait in a `disturbed` period counts as usual."""
+def find_stalls(
+    streams: StreamWaits, name: str, disturbed: Sequence[Period] = (), generator: Stalls | None = None
+) -> list[Incident]:
+    """Return the stalls of one request name, in order.
+
+    No wait in a `disturbed` period or in a long stall of the `generator` counts as usual. One that is unusual only
+    because of the latter is a suspicion.
+    """
+    generator = generator or Stalls()
     table = streams.by_name.get(name, {})
     event_waits = _event_waits(streams.for_events.get(name, {}), table)
-    of_data = _joined(_stalls(name, table, disturbed, for_events=False))
-    of_events = _joined(_stalls(name, event_waits, disturbed, for_events=True))
-    return _joined([*of_data, *(stall for stall in of_events if not any(_explains(known, stall) for known in of_data))])
+    of_data = _joined(_stalls(name, table, disturbed, generator, for_events=False))
+    of_events = _joined(_stalls(name, event_waits, disturbed, generator, for_events=True))
+    of_events = [stall for stall in of_events if not any(_explains(known, stall) for known in of_data)]
+    return [stall.with_stalls(generator) for stall in _joined([*of_data, *of_events])]
 
 
 def _event_waits(recorded: _Table, for_data: _Table) -> _Table:
@@ -113,8 +122,11 @@ def _joined(stalls: Iterable[Incident]) -> list[Incident]:
     return sorted(merged, key=lambda stall: stall.begin_s)
 
 
-def _stalls(name: str, table: _Table, disturbed: Sequence[Period], *, for_events: bool) -> Iterator[Incident]:
-    first, later = (_Usual(table, disturbed, is_first=is_first) for is_first in (True, False))
+def _stalls(
+    name: str, table: _Table, disturbed: Sequence[Period], generator: Stalls, *, for_events: bool
+) -> Iterator[Incident]:
+    unusual = [*disturbed, *(stall[:2] for stall in generator.long())]
+    first, later = (_Usual(table, unusual, is_first=is_first) for is_first in (True, False))
 
     def usual_s(key: WaitKey, share: float) -> float:
         # A model may think for long before its first token, and a periodic stream may begin at any phase.
@@ -148,6 +160,9 @@ def _stalls(name: str, table: _Table, disturbed: Sequence[Period], *, for_events
             proof = _UNUSUAL
         else:
             continue
+        least_s = max(_LEAST_S, STALL_FACTOR * p99_s if p99_s < math.inf else 0)
+        if key.outcome == ANSWERED and generator.long(*period) and length_s - generator.delay_s(*period) < least_s:
+            proof = _SUSPECT
         yield Incident(name, proof[0], *period, *period, has_ended=key.outcome != STOPPED, is_suspicion=proof[1])
 
 

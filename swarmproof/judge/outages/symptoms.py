@@ -153,12 +153,12 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
     is_last_proven: bool | None = None
     for resumed_s, wait in sorted(hangs.items()):
         first, stop, has_resumed = int(wait.first_s), int(wait.last_s) + 2, resumed_s < line.end_s
-        earlier = line.histogram(first - _AROUND_S, first + 1)
+        earlier = line.usual_times(first - _AROUND_S, first + 1)
         is_proven = _is_long(wait, earlier, patience_s, has_resumed=has_resumed)
         if not is_proven:
             if earlier.total >= _ENOUGH_SAMPLES and is_last_proven is None and wait.last_s < line.end_s + HANGS_S:
                 continue
-            others = merge([earlier, line.histogram(stop, stop + _AROUND_S)])
+            others = merge([earlier, line.usual_times(stop, stop + _AROUND_S)])
             # Several hangs are each other's p99, so the first must not make the next look usual.
             is_rare = wait.took_s >= HANG_FACTOR * others.percentile_us(90) / US_PER_S
             if not is_rare or (resumed_s < math.inf and others.total < _LEAST_SAMPLES):
@@ -182,7 +182,7 @@ def held_together(line: Availability) -> Iterator[Period]:
         held = slow[bisect_left(ends_s, first_s) : bisect_left(ends_s, last_s)]
         if last_s - first_s < HANGS_S and last_s < line.end_s and count_of(held) >= MIN_FAILURES:
             first = min(held, key=lambda wait: wait.sent_s)
-            earlier = line.histogram(int(first.sent_s) - _AROUND_S, int(first.sent_s))
+            earlier = line.usual_times(int(first.sent_s) - _AROUND_S, int(first.sent_s))
             if _is_long(first, earlier, HANGS_S, has_resumed=True):
                 yield first.sent_s, held[-1].ended_s
 

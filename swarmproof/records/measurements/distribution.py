@@ -106,6 +106,10 @@ class Distribution:
         values = np.clip([_value_of(key) for key in keys.tolist()], limit, self.maximum)
         return Distribution(keys, counts, float(values[0]), self.maximum, float(values @ counts))
 
+    def values(self) -> NDArray[np.float64]:
+        """Return the rounded value of each key."""
+        return np.array([_value_of(key) for key in self.keys.tolist()], np.float64)
+
     def pack(self) -> Packed:
         keys, counts = self.keys.astype("<i4").tobytes(), self.counts.astype("<u4").tobytes()
         return keys, counts, self.minimum, self.maximum, self.sum

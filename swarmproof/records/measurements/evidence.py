@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.generator_stalls import Stalls
 from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
@@ -60,7 +61,9 @@ _OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LAT
 USERS_QUIET: Final = "users quiet"
 USERS_ASLEEP: Final = "users asleep"
 _OF_USERS: Final = (USERS_STARTED, USERS_PAST_ON_START, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
-_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
+#: Failed requests that got an error status, and so did not time out.
+ERROR_REPLIES: Final = "error replies"
+_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, ERROR_REPLIES, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
 BLOCKED_AFTER_S: Final = 1.0
@@ -222,6 +225,7 @@ class Evidence:
         self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
         self.streams = StreamWaits()
         self.load = LoadAccount()
+        self.stalls = Stalls()
         self._taken: dict[str, set[str]] = {}
 
     def note_role(self, operation: str, role: Role) -> None:
@@ -342,6 +346,8 @@ class Evidence:
 
     def note_failed_status(self, operation: str, status: object) -> None:
         """A request has failed with this HTTP status, if it has one."""
+        if isinstance(status, int) and status >= 400 and status != 408:  # 408: the client was too slow
+            self.count_activity(ERROR_REPLIES, 1)
         if isinstance(status, int) and status // 100 in (2, 4):
             _count_bounded(self.client_errors if status >= 400 else self.rejected_replies, {operation: 1})
             if status == HTTPStatus.TOO_MANY_REQUESTS:
@@ -429,6 +435,8 @@ class Evidence:
             taken["streams"] = streams
         if load := self.load.take():
             taken["load"] = load
+        if self.stalls:
+            taken["stalls"] = self.stalls.take()
         if self.last_writes:
             taken["last_writes"], self.last_writes = self.last_writes, {}
         if self.script_errors:
@@ -440,13 +448,15 @@ class Evidence:
         self.raised = {}
         return taken
 
-    def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
+    def add(self, taken: dict[str, Any], shift_s: float = 0) -> None:
         """What another has taken, whose clock is so many seconds behind. Errors: ValueError, TypeError."""
+        self.stalls.add(taken.get("stalls", ()), shift_s)
+        shift_s = round(shift_s)
         for key, seconds in taken.get("activity", {}).items():
             for second, number in seconds.items() if key in self.activity else ():
                 self.activity[key][int(second) + shift_s] += int(number)
         self.load.add(taken.get("load", {}), shift_s)
-        if taken.keys() - {"activity", "load"}:  # most reports of a fleet have nothing else
+        if taken.keys() - {"activity", "load", "stalls"}:  # most reports of a fleet have nothing else
             self._add_occasional(taken, shift_s)
 
     def _add_occasional(self, taken: dict[str, Any], shift_s: int) -> None:

@@ -127,6 +127,11 @@ class Histogram:
         higher = np.cumsum(self.counts[::-1])[::-1] - self.counts  # how many are above those of this bucket
         return self._with(np.clip(count - higher, 0, self.counts))
 
+    def lowered(self, by_us: int, floor_us: int) -> "Histogram":
+        """Return the histogram in which each value is lower by `by_us`, but not pushed below `floor_us`."""
+        values = np.minimum(highest_equivalent_us(self.indices), self.max_us)
+        return Histogram.of(np.maximum(values - by_us, np.minimum(values, floor_us)), self.counts)
+
     def _with(self, counts: Ints) -> "Histogram":
         """The upper part of this one; its least value and its sum are then known to the bucket."""
         kept = counts > 0

@@ -230,7 +230,7 @@ class LatencyStore:
         if span := delta.get("span"):
             first_ns, last_ns = span
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
-        self.evidence.add(delta.get("evidence", {}), shift_s)
+        self.evidence.add(delta.get("evidence", {}), exact_ns / NS_PER_S)
         self.metrics.add(delta.get("metrics", {}), shift_s)
         if of_listeners := listeners_in(delta):
             self.listeners.add(of_listeners)

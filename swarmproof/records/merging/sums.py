@@ -38,7 +38,7 @@ def _sum_of(digests: Sequence[Digest], clock: Reading) -> Delta:
     untimed: dict[str, Counter[int]] = defaultdict(Counter)
     for digest, exact_ns, shift_s in zip(digests, shifts_ns, shifts_s, strict=True):
         blur_ns = max(blur_ns, abs(exact_ns - shift_s * NS_PER_S))
-        evidence.add(digest["evidence"], shift_s)
+        evidence.add(digest["evidence"], exact_ns / NS_PER_S)
         if digest["span"]:
             span = joined(span, (digest["span"][0] + exact_ns, digest["span"][1] + exact_ns))
         for by_name in digest["untimed"]:

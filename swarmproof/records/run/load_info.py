@@ -16,7 +16,7 @@ LOST_WORKERS_TOLERANCE: Final = "lost-workers"
 _GENERATOR_FIGURES: Final = (
     *("hub_lag_max_s", "unread_p99_s", "unread_max_s", "generator_cpu_share", "generator_advice"),
     *("due", "issued", "unissued", "unreported_requests", "unsalvaged_requests_about", "lost_arrivals_about"),
-    *("clocks", "little", "generator_throttled_share"),
+    *("clocks", "little", "generator_throttled_share", "stalls"),
 )
 
 
@@ -107,6 +107,17 @@ class LocustExit(JsonRecord):
     reason: str = ""
     #: Whether a nonzero `code` is kept when the verdict has a nonzero one too.
     has_priority: bool = False
+
+
+class StallTotals(JsonRecord):
+    """How much the event loop stalled in the measured period. Each figure is that of the worst process."""
+
+    share: float = 0.0
+    #: The same for long stalls only, and their total length.
+    long_share: float = 0.0
+    long_s: float = 0.0
+    #: The line of a call that caused a long stall by waiting without yielding.
+    blocking_call: str = ""
 
 
 class LoadInfo(JsonRecord):
@@ -207,6 +218,8 @@ class LoadInfo(JsonRecord):
     fast_requests_would_help: bool = False
     #: The seconds of the monotonic clock in which it was overloaded.
     lagged_seconds: Sequence[int] = ()
+    #: None in the runs of releases up to 0.4.0. The stalls themselves are stored with the latencies.
+    stalls: StallTotals | None = None
     #: With `--receive-times kernel`: whether the kernel timestamped the replies.
     kernel_times: bool | None = None
     little: CrossCheck | None = None

@@ -41,6 +41,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.report.comparison import variation
 from swarmproof.report.comparison.compared_metrics import are_alike, metric_stretches
+from swarmproof.report.comparison.stalled_runs import figure_without_stalls
 from swarmproof.report.comparison.variation import (
     LEAST_STRETCH_S,
     LEAST_STRETCHES,
@@ -148,7 +149,7 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
     limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
     outcomes = []
     for change in changes:
-        found, merged = _judge(change, base, run), why_merged(change.operation)
+        found, merged = _with_stalls(change, _judge(change, base, run), base, run), why_merged(change.operation)
         why = _why_unproven(run) or (merged.text if merged else "")
         if found.outcome == KEPT and not why:
             why = _why_calls_are_missing(change, base.latency, run.latency) or _why_flattered(
@@ -158,6 +159,19 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
             found = replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
         outcomes.append(replace(found, text=found.text + name_note(run.latency, change.operation)))
     return outcomes
+
+
+def _with_stalls(change: Change, found: Outcome, base: Contents, run: Contents) -> Outcome:
+    """A stall of the generator can make the run look worse than it was, or the base."""
+    if found.outcome == UNKNOWN or found.base is None or found.run is None:
+        return found
+    best_base = figure_without_stalls(base.latency, change.metric, change.operation, found.base)
+    best_run = figure_without_stalls(run.latency, change.metric, change.operation, found.run)
+    for which, figures in (("base", (best_base, found.run)), ("run", (found.base, best_run))):
+        if change.exceeded(found.base, found.run) != change.exceeded(*figures) == (found.outcome == KEPT):
+            why = f"the generator stalled in the {which}, which could have changed the outcome"
+            return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    return found
 
 
 def _why_unproven(run: Contents) -> str:

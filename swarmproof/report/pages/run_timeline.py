@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from typing import Any, Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
@@ -30,6 +31,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     ]
     outages = [(outage.from_s, outage.to_s) for outage in unplanned_outages(contents)]
     outages += [period for fault in faults for period in fault["outages"]]
+    stalls = stall_bands(contents.latency, zero_of(contents))
     times_s = [fault["from"] for fault in faults] + [mark["at_s"] for lane in writes for mark in lane["marks"]]
     times_s += [end_s for *_, end_s in phases]
     times_s += [_load_end_s(contents, series)] if series else [fault["to"] for fault in faults]
@@ -39,7 +41,8 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "leaders": leader_ribbon(contents),
         "faults": faults,
         "side_by_side": side_by_side_bands(contents),
-        "outages": joined(outages),
+        "outages": beside_stalls(joined(outages), stalls),
+        "stalls": stalls,
         "writes": writes,
         "series": series,
         "arrivals": arrivals(contents),

@@ -36,12 +36,14 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", redraw);
 for (const event of ["beforeprint", "afterprint"])
   addEventListener(event, () => document.querySelectorAll(".js-plotly-plot").forEach(chart => Plotly.Plots.resize(chart)));
 
-// One shape for all faults, because Plotly is slow with hundreds.
-function faultBands(y0 = 0, y1 = 1) {
-  const path = data.faults.filter(f => f.took_effect).map(f => `M${f.from},${y0}V${y1}H${f.to}V${y0}Z`).join("");
-  return path ? [{type: "path", path, xref: "x", yref: "paper", layer: "below", fillcolor: css("--band"),
+// One shape for all periods, because Plotly is slow with hundreds.
+function bands(periods, fillcolor, y0, y1) {
+  const path = periods.map(([from, to]) => `M${from},${y0}V${y1}H${to}V${y0}Z`).join("");
+  return path ? [{type: "path", path, xref: "x", yref: "paper", layer: "below", fillcolor,
     fillrule: "nonzero", line: {width: 0}}] : [];
 }
+const faultBands = (y0 = 0, y1 = 1) =>
+  bands(data.faults.filter(f => f.took_effect).map(f => [f.from, f.to]), css("--band"), y0, y1);
 const axis = more => ({gridcolor: css("--grid"), linecolor: css("--line"), zeroline: false, automargin: true,
   tickfont: {size: 11, color: css("--soft")}, ...more});
 const secondsAxis = () => ({range: [...range], ticksuffix: " s", exponentformat: "none", hoverformat: ".1f"});

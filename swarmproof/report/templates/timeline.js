@@ -23,8 +23,10 @@ function lanesOf(series) {
     labels: [phase.name, phase.name.split(" ")[0]], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
   const versions = data.side_by_side.map(([from, to]) =>
     ({from, to, hover: "both versions ran", labels: ["old and new"], colour: tint("--unknown", 0.3)}));
+  const stalls = data.stalls.map(([from, to]) => ({from, to, hover: "the load generator stalled",
+    labels: [`stalled ${(to - from).toFixed(1)} s`, "stalled"], colour: tint("--grey", 0.45)}));
   return [{name: "phases", bars: phases}, ...leaderLanes(), ...faultLanes(), {name: "versions", bars: versions},
-    failureLane(series)].filter(lane => lane.bars.length).concat(data.writes);
+    {name: "generator", bars: stalls}, failureLane(series)].filter(lane => lane.bars.length).concat(data.writes);
 }
 
 function leaderLanes() {
@@ -193,6 +195,8 @@ function drawTimes(series, domain, heightPx) {
   return {traces, annotations, yaxis: {...yaxis, domain, visible: !isEmpty, fixedrange: true, automargin: false}};
 }
 
+const stallBands = (y0, y1) => bands(data.stalls, tint("--grey", 0.22), y0, y1);
+
 function drawTimeline() {
   const series = data.series[operation], lanes = lanesOf(series), height = timeline.clientHeight - MARGIN.b;
   const perPixel = (visible[1] - visible[0]) / (timeline.clientWidth - MARGIN.l - MARGIN.r);
@@ -204,7 +208,7 @@ function drawTimeline() {
   Plotly.react(timeline, parts.flatMap(part => part.traces), layout({
     width: timeline.clientWidth, height: timeline.clientHeight, margin: {...MARGIN, pad: 4},
     showlegend: false, hovermode: "closest", barmode: "overlay", annotations: parts.flatMap(part => part.annotations),
-    shapes: series ? [...faultBands(...upper), ...faultBands(...lower)] : [],
+    shapes: series ? [upper, lower].flatMap(panel => [...faultBands(...panel), ...stallBands(...panel)]) : [],
     xaxis: {...secondsAxis(), range: [...visible], showgrid: false, automargin: false, tickangle: 0,
       anchor: series ? "y" : "y3"},
     yaxis: {...panels[0]?.yaxis ?? {visible: false}, showline: false}, yaxis2: axis({...panels[1]?.yaxis, showline: false}),

@@ -2,7 +2,9 @@
 
 from typing import Any
 
-from swarmproof.judge.checks.generator import was_held_up
+from swarmproof.judge.checks.generator import long_stalls, was_held_up
+from swarmproof.judge.stall_discount import possible_timeouts
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
 from swarmproof.records.run.progress import ProgressLine
@@ -69,6 +71,21 @@ def busy_seconds_text(load: LoadInfo) -> str:
     whose = "that second" if len(lagged) == 1 else "those seconds"
     state = "held up" if was_held_up(load) else "overloaded"
     return f"the generator was {state} for {some(length_s, 'second')}{which}: latencies in {whose} are unreliable"
+
+
+def stalls_text(load: LoadInfo, latency: LatencyStore) -> str:
+    """Say when the generator stalled for long, and what that may have changed; "" if it did not."""
+    if not (stalls := long_stalls(latency)):
+        return ""
+    begin_s = latency.span().begin_s
+    times = [f"{max(stall.begin_s - begin_s, 0):.0f} s" for stall in stalls[:_SECONDS_NAMED]]
+    when = ", ".join([*dict.fromkeys(times), *["..."] * (len(stalls) > _SECONDS_NAMED)])
+    text = f"the generator stalled for {sum(stall.length_s for stall in stalls):.1f} s{' in all' * (len(stalls) > 1)}"
+    where = f", blocked in {load.stalls.blocking_call}" if load.stalls and load.stalls.blocking_call else ""
+    text += f" (at {when}){where}: response times include that"
+    if timeouts := possible_timeouts(latency).total():
+        text += f", and {some(timeouts, 'request')} may have timed out because of it"
+    return text
 
 
 def arrivals_text(load: dict[str, Any]) -> str:

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
+from swarmproof.judge.checks.generator import was_bottleneck
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.records.run.load_info import LoadInfo
@@ -15,7 +16,7 @@ from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
 from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of, with_replies
-from swarmproof.report.topics.generator import busy_seconds_text
+from swarmproof.report.topics.generator import busy_seconds_text, stalls_text
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
 #: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
@@ -56,9 +57,10 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
 
 
 def was_often_overloaded(contents: Contents) -> bool:
-    """Whether the generator was."""
-    span = contents.latency.span()
-    return len(contents.info.load.measured_lagged_seconds) > max(1, _OFTEN * (span.end_s - span.begin_s))
+    """Whether the generator was, apart from the brief stalls that a note names."""
+    span, load, stalls = contents.latency.span(), contents.info.load, contents.latency.evidence.stalls
+    lagged = [at_s for at_s in load.measured_lagged_seconds if was_bottleneck(load) or not stalls.long(at_s, at_s + 1)]
+    return len(lagged) > max(1, _OFTEN * (span.end_s - span.begin_s))
 
 
 def _by_kind(findings: Sequence[Finding]) -> list[str]:
@@ -136,3 +138,5 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
     yield from contents.warnings
     if was_often_overloaded(contents):
         yield busy_seconds_text(contents.info.load)
+    else:
+        yield stalls_text(contents.info.load, contents.with_warm_up or contents.latency)

@@ -44,6 +44,7 @@ from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.questions import FAILING
+from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.traffic.dependence import USE_ALL_NODES, describe_dependence, faults_without_failover
 from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.histories.ledgers import LEDGER
@@ -428,6 +429,9 @@ def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
         finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal")
     elif is_after_load or watched_s * NS_PER_S < chance_ns:
         finding = Finding.of(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it")
+    elif case.latency and took_s - case.latency.evidence.stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
+        text = f"no write succeeded within {bound_s:g} s of the last heal, but the generator stalled then"
+        finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, text, REPEAT_WITHOUT_STALLS, subject=_WRITES)
     elif tried:
         finding = _failed_writes(case, tried, took_s, watched_s, bound_s)
     else:

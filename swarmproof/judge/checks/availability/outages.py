@@ -23,6 +23,7 @@ from swarmproof.judge.kinds import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
@@ -31,6 +32,7 @@ from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, is_overloaded, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.outages.subjects import in_words
+from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.observations import Observation
@@ -92,6 +94,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             return cause.omission.value.with_prefix("is not known to have recovered: ")
         text = f"did not recover in time, but {cause.omission.value.text}"
         return Message(text, "let the script connect and log in again after a lost connection", details=text)
+    if outage.has_stall_at_deadline:
+        return Message("was not seen to recover by the deadline, but the generator stalled then", REPEAT_WITHOUT_STALLS)
     if outage.may_be_idle:
         return Message(
             "was quiet until after the deadline, and its pushes are too irregular to tell idle time from an outage",
@@ -350,6 +354,28 @@ def recovery_of(case: Case) -> Recovery:
     return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
 
 
+def stall_in_recovery(case: Case) -> Message | None:
+    """Say that the generator stalled during an outage, which leaves its length inexact; None if it did not."""
+    periods = [
+        (impact.begin_s, max(impact.begin_s + (impact.recovery_s or 0), impact.resumed_s)) for impact in case.impacts
+    ]
+    periods += [(outage.begin_s, outage.end_s) for outage in case.unplanned_outages]
+    stalls = [stall for period in periods for stall in case.outages.requests.latency.evidence.stalls.long(*period)]
+    longest_s = max((stall.longest_s for stall in stalls), default=0.0)
+    return Message(f"the generator stalled for {longest_s:.2f} s meanwhile", REPEAT_WITHOUT_STALLS) if stalls else None
+
+
+def _hangs_in_stalls(case: Case) -> Iterator[tuple[float, Message]]:
+    """Yield the waits that would count as outages, had the generator not stalled in them."""
+    requests = case.outages.requests
+    for members in requests.subjects.values() if requests.latency.evidence.stalls.long(requests.warm_s) else ():
+        for wait in requests.timeline(members).held_up:
+            if (length_s := wait.last_s - wait.first_s) >= HANGS_S and wait.last_s > requests.warm_s:
+                from_s = max(case.seconds(_ns(wait.first_s)), 0)
+                text = f"requests waited for {length_s:.1f} s (from {from_s:.0f} s), but the generator stalled then"
+                yield length_s, Message(text, REPEAT_WITHOUT_STALLS)
+
+
 def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, Message]]:
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
@@ -357,6 +383,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     for name in names_with_ages(case.outages.requests.latency):
         text = f"{name} has response times that began before the load, which can hide a hang"
         yield math.inf, Message(text, "record the age of a message with a Metric, and not as a response time")
+    yield from _hangs_in_stalls(case)
     if shortage := case.outages.closing.shortage:
         yield math.inf, Message(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:

@@ -129,11 +129,10 @@ class Limit:
 
     def show(self, measured: float, store: LatencyStore | None = None) -> str:
         """Describe the measured value beside the limit. `store` shows what its name refers to."""
-        value = f"{self._rounded(measured)}{self.unit or ''}"
         is_time = self.metric not in NOT_TIMES and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
         note = name_note(store, self.operation) if store else ""
-        return f"{self.left} is {value}, the limit is {self.right}{seconds}{note}"
+        return f"{self.left} is {self.in_unit(measured)}, the limit is {self.right}{seconds}{note}"
 
     def explain_direction(self, measured: float) -> str:
         """Return the next step if a rate was too high or another figure too low, and otherwise ""."""
@@ -142,17 +141,17 @@ class Limit:
         bound, sign = ("a lower", ">") if self.is_upper else ("an upper", "<")
         return (
             f"a threshold states what must hold: this one requires {self}, and the value was "
-            f"{self._rounded(measured)}{self.unit or ''}; for {bound} limit, write {sign}"
+            f"{self.in_unit(measured)}; for {bound} limit, write {sign}"
         )
 
-    def _rounded(self, measured: float) -> str:
+    def in_unit(self, measured: float) -> str:
         """Return four digits in the limit's unit, or as many as show on which side of the limit the value is."""
         number, bound = (float(f"{one / _UNITS[self.unit]:.15g}") for one in (measured, self.value))
         candidates = (float(f"{number:.{digits}g}") for digits in range(4, 16))
         shown = next(
             (one for one in candidates if (one < bound, one > bound) == (number < bound, number > bound)), number
         )
-        return f"{shown:.15g}"
+        return f"{shown:.15g}{self.unit or ''}"
 
     def __str__(self) -> str:
         return f"{self.left} {self.right}"

@@ -115,10 +115,11 @@ class Samples:
 
     def figure(self) -> float | None:
         """Return the figure of the worst window; None if nothing was measured."""
-        windows = self.windows()
-        return self._worst(
-            window._of_values(window.values) if self.info else window._of_requests() for window in windows
-        )
+        return self._worst(window.window_figure() for window in self.windows())
+
+    def window_figure(self) -> float | None:
+        """Return the figure of all these seconds together."""
+        return self._of_values(self.values) if self.info else self._of_requests()
 
     def figure_during(self, faults: Sequence[during.Period], whole: Stretch) -> float | None:
         """Return the figure during these faults. Requests just before and after a fault must not dilute it."""
@@ -127,7 +128,7 @@ class Samples:
             return self._worst(self.within(*during.joined(seconds)).figure() for seconds in choices)
         if self.info:
             return self._worst(map(self._of_values, during.values_during(self.store.metrics, self.info, faults, whole)))
-        return during.times_during(lambda *stretch: self.within(stretch).times, faults, *whole).figure(self._of_times)
+        return during.times_during(lambda *stretch: self.within(stretch).times, faults, *whole).figure(self.figure_of)
 
     def _worst(self, figures: Iterable[float | None]) -> float | None:
         known = [figure for figure in figures if figure is not None]
@@ -152,9 +153,9 @@ class Samples:
             return self.fail_ratio()
         if metric in RATIOS:
             return unknown / total if (total := ended - self.untimed) else None
-        return self._of_times(self.times) if ended and self.times.total else None
+        return self.figure_of(self.times) if ended and self.times.total else None
 
-    def _of_times(self, times: Histogram) -> float:
+    def figure_of(self, times: Histogram) -> float:
         if self.limit.metric == "mean":
             return times.sum_us / times.total / 1e6
         if percent := self.limit.percent:

@@ -10,6 +10,7 @@ A locustfile may have limits of its own: Locust's way to tell is `environment.pr
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.message import Message, see_failures
@@ -20,6 +21,7 @@ from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
+from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
 from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends, why_refused_calls_may_miss
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
@@ -150,6 +152,9 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         return Result.unknown(limit, why)
     if samples and measured is None and (why := why_refused_calls_may_miss(samples)):
         return Result.unknown(limit, why)
+    is_missed = measured is None or not limit.holds(measured)
+    if samples and is_missed and (why := why_stalls_may_explain(samples, measured, partial(_measure, case.faults))):
+        return Result.unknown(limit, why, measured)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"
         return Result(None, False, Message(text, names.remedy_for_unmeasured(whole, name), details=text))

@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners, store_for
 from swarmproof.judge.checks.performance.limits import TOTALS, Limit, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure
+from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.records.measurements.latency import LatencyStore
 
@@ -60,7 +61,7 @@ class Watch:
                 start_s = min(start_s, *named.seconds())  # `test_start` came before the load
             self._checked.add(limit)
             measured = measure(named, limit, [(start_s, end_s)])
-            if measured is not None and not limit.holds(measured):
+            if measured is not None and not limit.holds(measured) and not is_excused(store, limit, [(start_s, end_s)]):
                 return limit.show(measured, store)
         return ""
 

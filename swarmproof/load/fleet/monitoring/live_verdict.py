@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
+from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
@@ -141,7 +142,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
 
 
 def _measured(live: Live, limit: Limit) -> float | None:
-    """What the limit measures so far; None for what is only known at the end. Of a window only the newest counts."""
+    """Return the limit's figure so far, for the newest window; None if it is known only at the end, or undecided."""
     if limit.metric in (RECOVERY, MEMORY) or limit.awaits_total:
         return None
     store = live.store.measured()
@@ -156,7 +157,13 @@ def _measured(live: Live, limit: Limit) -> float | None:
         return None
     start_s = seconds[0] if limit.window_s is None else max(seconds[0], end_s - limit.window_s)
     inputs = store, start_s, end_s, span, store.outcomes()
-    return live.charts.background.get(limit, inputs, lambda: measure(store, limit, [(start_s, end_s)], span))
+
+    def figure() -> float | None:
+        measured = measure(store, limit, [(start_s, end_s)], span)
+        is_missed = measured is not None and not limit.holds(measured)
+        return None if is_missed and is_excused(store, limit, [(start_s, end_s)], span) else measured
+
+    return live.charts.background.get(limit, inputs, figure)
 
 
 def verdict_class(word: str) -> str:

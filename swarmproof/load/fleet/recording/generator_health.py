@@ -13,13 +13,15 @@ import gevent
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
-from swarmproof.judge.checks.generator import MAX_HUB_LAG_S, MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_held_up
+from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE, REMEDY_IF_HELD_UP, was_bottleneck, was_held_up
+from swarmproof.load.fleet.recording.blocking_calls import BlockingCalls
 from swarmproof.load.fleet.recording.throttling import throttled_s
 from swarmproof.load.fleet.startup.jobs import POD_VARIABLE
 from swarmproof.records.clock import read_clock, shift_ns
+from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, merge
 from swarmproof.records.recorder import recorder
-from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.load_info import LoadInfo, StallTotals
 
 PROBE_EVERY_S = 0.05
 _PROBE_EVERY_NS = int(PROBE_EVERY_S * NS_PER_S)
@@ -28,7 +30,7 @@ _TIMER_RESOLUTION_S = 0.001
 #: A process that uses more than this share of one core can no longer send requests on time.
 CPU_SHARE_LIMIT = 0.9
 
-#: A second counts as lagged if the probe woke later than this, which timers and ordinary work do not explain.
+#: The event loop has stalled if the probe woke later than this, which timers and ordinary work do not explain.
 LAGGED_S = 0.05
 
 #: At most this many lagged seconds, the earliest ones, are listed in run.json.
@@ -48,6 +50,11 @@ class HealthProbe:
         self._background = Group()
         self._cpu_s = self._wall_s = self._throttled_s = 0.0
         self._due_ns = 0
+        #: When the probe last ran, and the CPU time of the process then.
+        self._woke_s = self._woke_cpu_s = 0.0
+        self._stalls: list[Stall] = []
+        self._blocking_calls = BlockingCalls(lambda: self._due_ns)
+        self._blocking_call = ""
         self._begins_period = False
         self._earlier_lag_us = 0
         #: What `take` has yet to return, once the measured period has ended.
@@ -60,8 +67,10 @@ class HealthProbe:
         self._lagged, self._final, self._earlier_lag_us = set(), None, 0
         self._reset()
         self._background.spawn(self._probe)
+        self._blocking_calls.start()
 
     def stop(self) -> None:
+        self._blocking_calls.stop()
         self._background.kill()
 
     def begin_period(self) -> None:
@@ -84,6 +93,8 @@ class HealthProbe:
         self._cpu_s, self._wall_s = self._busy_s(), time.monotonic()
         self._throttled_s = self._read_throttled_s()
         self._due_ns = time.monotonic_ns() + _PROBE_EVERY_NS
+        self._woke_s, self._woke_cpu_s = time.monotonic(), time.process_time()
+        self._stalls, self._blocking_call = [], ""
 
     def _probe(self) -> None:
         while True:
@@ -92,9 +103,16 @@ class HealthProbe:
 
     def _note_lateness(self) -> None:
         """Record every wake-up that is due, including the skipped ones, each with its delay."""
-        now_ns = time.monotonic_ns()
-        if now_ns - self._due_ns > LAGGED_S * NS_PER_S:
+        now_ns, cpu_s, blocking = time.monotonic_ns(), time.process_time(), self._blocking_calls.take()
+        now_s = now_ns / NS_PER_S
+        if now_ns - self._due_ns > LAGGED_S * NS_PER_S and self._final is None:
             self._lagged.update(range(self._due_ns // NS_PER_S, now_ns // NS_PER_S + 1))
+            stall = Stall(self._woke_s, now_s, now_s - self._woke_s)
+            if stall.is_long and cpu_s - self._woke_cpu_s < stall.length_s / 2 <= blocking.seconds:
+                stall, self._blocking_call = stall._replace(is_blocking=True), blocking.place
+            self._stalls.append(stall)
+            recorder.evidence.stalls.record(stall)
+        self._woke_s, self._woke_cpu_s = now_s, cpu_s
         while self._due_ns <= now_ns + _TIMER_RESOLUTION_S * NS_PER_S:
             self._lateness.add(max(0, now_ns - self._due_ns) // NS_PER_US)
             self._due_ns += _PROBE_EVERY_NS
@@ -108,6 +126,7 @@ class HealthProbe:
         `lag` and `unread` are packed histograms, in microseconds, of event loop lag and of how long replies waited in
         the kernel. `cpu_share` is the share of one core used over `period_s`. `lagged` lists monotonic seconds.
         `throttled_s` is how long its pod's CPU limit stopped it. `begins_period` withdraws the earlier results.
+        `stalled_s` is the length of all stalls, and `long_stalls_s` that of the long ones.
         After the last result of a measured period, it is empty.
         """
         if self._final is not None:
@@ -121,12 +140,16 @@ class HealthProbe:
         throttled_before_s, self._throttled_s = self._throttled_s, self._read_throttled_s()
         lateness, self._lateness = self._lateness, GrowingHistogram()
         lagged, self._lagged = sorted(self._lagged), set()
+        stalls, self._stalls = self._stalls, []
         return {
             "lag": lateness.pack(),
             "unread": recorder.take_unread().pack(),
             "cpu_share": share,
             "period_s": period_s,
             "lagged": lagged,
+            "stalled_s": sum(stall.length_s for stall in stalls),
+            "long_stalls_s": sum(stall.length_s for stall in stalls if stall.is_long),
+            "blocking_call": self._blocking_call,
             "throttled_s": min(period_s, self._throttled_s - throttled_before_s),
             "clock": read_clock(),
             "begins_period": begins_period,
@@ -147,6 +170,9 @@ class _Figures(NamedTuple):
     cpu_s: float
     cpu_share: float
     throttled_share: float
+    stalled_share: float
+    long_stalls_s: float
+    long_stalls_share: float
 
 
 class ProcessHealth:
@@ -158,6 +184,7 @@ class ProcessHealth:
 
     def _reset(self) -> None:
         self._lag, self._unread = Histogram(), Histogram()
+        self._stalled_s = self._long_stalls_s = 0.0
         self._cpu_s = self._wall_s = self._throttled_s = 0.0
 
     def add(self, taken: dict[str, Any]) -> dict[str, Any]:
@@ -173,6 +200,8 @@ class ProcessHealth:
         self._wall_s += period_s
         self._cpu_s += float(taken["cpu_share"]) * period_s
         self._throttled_s += float(taken.get("throttled_s", 0.0))
+        self._stalled_s += float(taken.get("stalled_s", period_s))
+        self._long_stalls_s += float(taken.get("long_stalls_s", 0.0))
         figures = _Figures(
             lag_p99_s=self._lag.percentile_us(99) / 1e6,
             lag_max_s=self._lag.max_us / 1e6,
@@ -183,8 +212,11 @@ class ProcessHealth:
             cpu_s=self._cpu_s,
             cpu_share=self._cpu_s / self._wall_s,
             throttled_share=self._throttled_s / self._wall_s,
+            stalled_share=self._stalled_s / self._wall_s,
+            long_stalls_s=self._long_stalls_s,
+            long_stalls_share=self._long_stalls_s / self._wall_s,
         )
-        return {"figures": tuple(figures), "lagged": taken.get("lagged"), "clock": taken.get("clock")}
+        return {"figures": tuple(figures)} | {key: taken.get(key) for key in ("lagged", "clock", "blocking_call")}
 
 
 class Health:
@@ -195,6 +227,7 @@ class Health:
         self._clock = read_clock()
         self._local: dict[str, ProcessHealth] = defaultdict(ProcessHealth)
         self._figures: dict[str, _Figures] = {}
+        self._blocking_calls: dict[str, str] = {}
 
     def add(self, process: str, taken: dict[str, Any]) -> None:
         """Add a result of `HealthProbe.take`. Raises ValueError or KeyError if it is malformed."""
@@ -205,6 +238,7 @@ class Health:
         if not report:
             return
         self._figures[process] = _Figures._make(map(float, report["figures"]))
+        self._blocking_calls[process] = str(report["blocking_call"] or "")
         if report["lagged"]:
             shift_s = round(shift_ns(report["clock"], self._clock) / NS_PER_S)
             self.lagged.update(int(second) + shift_s for second in report["lagged"])
@@ -239,6 +273,14 @@ class Health:
         """Return the largest share of its time for which a process was stopped by its pod's CPU limit."""
         return self._worst(lambda process: process.throttled_share)
 
+    def _stall_totals(self) -> StallTotals:
+        return StallTotals(
+            share=round(self._worst(lambda process: process.stalled_share), 3),
+            long_s=round(self._worst(lambda process: process.long_stalls_s), 3),
+            long_share=round(self._worst(lambda process: process.long_stalls_share), 3),
+            blocking_call=max(self._blocking_calls.values(), default=""),
+        )
+
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json, from which the verdict assesses the generator."""
         return LoadInfo(
@@ -253,6 +295,7 @@ class Health:
             generator_throttled_share=round(self.throttled_share(), 3) or None,
             generator_advice=self.advice(),
             lagged_seconds=sorted(self.lagged)[:LAGGED_KEPT],
+            stalls=self._stall_totals(),
         ).to_json()
 
     def advice(self) -> str:
@@ -260,7 +303,7 @@ class Health:
         limits = []
         if self.cpu_share() > CPU_SHARE_LIMIT:
             limits.append(f"used {self.cpu_share():.0%} of a core")
-        if self.lag_p99_s() > MAX_HUB_LAG_S:
+        if was_bottleneck(LoadInfo(hub_lag_p99_s=self.lag_p99_s(), stalls=self._stall_totals())):
             limits.append(f"had an event loop lag of {self.lag_p99_s() * 1000:.0f} ms (p99)")
         if self.throttled_share() > MAX_THROTTLED_SHARE:
             limits.append(f"was stopped by its pod's CPU limit for {self.throttled_share():.0%} of the time")

@@ -31,6 +31,9 @@ function bands(parts, f, top, bottom) {
   const outage = ([from, to]) => parts.push(shape("rect", { class: "outage", x: f.x(from), y: top,
     width: Math.max(2, f.x(to) - f.x(from)), height: bottom - top }));
   data.unplanned.forEach(outage);
+  for (const [from, to] of data.stalls)
+    parts.push(shape("rect", { class: "stall", x: f.x(from), y: top, width: Math.max(2, f.x(to) - f.x(from)), height: bottom - top },
+      shape("title", {}, `the load generator stalled for ${(to - from).toFixed(1)} s`)));
   for (const fault of data.faults) {
     if (fault.pending || fault.at > f.to + 1) continue;
     const begin = f.x(fault.at);
@@ -167,6 +170,8 @@ function readOff() {
   if (cursor === null || cursor >= s.t.length) return;
   const faults = data.faults.filter((fault) => fault.took_effect && fault.at <= s.t[cursor] + s.width / 2 &&
     (fault.until === null || fault.until >= s.t[cursor] - s.width / 2)).map((fault) => `${fault.kind} ${fault.target}`);
+  if (data.stalls.some(([from, to]) => from <= s.t[cursor] + s.width / 2 && to >= s.t[cursor] - s.width / 2))
+    faults.push("a stall of the generator");
   setText($("readout"), `${s.t[cursor].toFixed(0)} s: p50 ${ms(s.p50[cursor])}, p99 ${ms(s.p99[cursor])}, max ${ms(s.max[cursor])}; ` +
     `${grouped(s.ok[cursor])} ok, ${grouped(s.failed[cursor])} failed, ${grouped(s.unknown[cursor])} unknown, ` +
     `${grouped(s.dropped[cursor])} dropped per second${faults.length ? `; during ${faults.join(", ")}` : ""}`);

@@ -6,7 +6,8 @@ The page has no chart library, because a busy process serves it and plotly has 4
 from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.charts import PERIODS, outage_bands
+from swarmproof.judge.outages.charts import PERIODS, beside_stalls, outage_bands, stall_bands
+from swarmproof.judge.outages.periods import Period
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, verdict_class
@@ -30,6 +31,9 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
     now = standing(live)
     counts, examples = live.violations()
     until_s = live.known_until_s(now_ns) if live.is_loading else None
+    zero_s = live.start_ns / 1e9
+    unplanned = live.charts.unplanned_outages(live.faults(), live.facts(), until_s)
+    stalls = stall_bands(live.store, zero_s)
     return {
         "state": live.state,
         "is_starting": live.is_starting,
@@ -48,11 +52,11 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "failures": failure_rows(live.failures()),
         "examples_bytes": live.examples_bytes(),
         "series": _series(live, until_s),
-        "faults": _faults(live, until_s),
-        "unplanned": [
-            [round(live.elapsed_s(int(at_s * 1e9)), 3) for at_s in period]
-            for period in live.charts.unplanned_outages(live.faults(), live.facts(), until_s)
-        ],
+        "faults": _faults(live, until_s, stalls),
+        "unplanned": beside_stalls(
+            ((round(begin - zero_s, 3), round(end - zero_s, 3)) for begin, end in unplanned), stalls
+        ),
+        "stalls": stalls,
         "leaders": [
             {
                 "at": round(live.elapsed_s(change.at_ns), 2),
@@ -146,16 +150,17 @@ def _dropped(live: Live, axis: range) -> list[float]:
     return rates
 
 
-def _faults(live: Live, until_s: int | None) -> list[dict[str, Any]]:
+def _faults(live: Live, until_s: int | None, stalls: list[Period]) -> list[dict[str, Any]]:
     """Describe each fault. Its outages are those of outages.csv, or until that is written those found so far."""
     faults = live.faults()
     rows = live.outages() or live.charts.outage_rows(faults, live.facts(), until_s)
-    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""})) for fault in interruptible(faults)]
+    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""}), stalls) for fault in interruptible(faults)]
 
 
-def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> dict[str, Any]:
+def _fault(live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[Period]) -> dict[str, Any]:
     begin = live.elapsed_s(fault.effect_ns or fault.requested_ns)
     figures = figures_of(fault, outage)
+    bands = outage_bands(fault, outage, live.elapsed_s(fault.requested_ns), live.elapsed_s(live.end_ns))
     return {
         "id": fault.id,
         "kind": fault.kind,
@@ -164,7 +169,7 @@ def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> dict[str, 
         "until": round(live.elapsed_s(fault.healed_ns), 2) if fault.healed_ns is not None else None,
         "took_effect": fault.took_effect,
         "pending": fault.effect_ns is None and fault.healed_ns is None and not fault.error,
-        "outages": outage_bands(fault, outage, live.elapsed_s(fault.requested_ns), live.elapsed_s(live.end_ns)),
+        "outages": beside_stalls(bands, stalls),
         "seen": fault.observed,
         "error": fault.error,
         "bounds": bounds_of(fault, outage),

@@ -146,6 +146,8 @@ class Finder:
             self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
         if (longer_s := longer_hold_s(step, hold_s)) and step.size:
             step.doubt = f"{step.size.present} samples are too few to decide; it needs a longer step"
+        elif step.has_stalled and not any(earlier.has_stalled for earlier in self.steps[-1:]):
+            longer_s = hold_s
         self.steps.append(step)
         reason = f": {step.reason}" if step.reason else ""
         delivered = (

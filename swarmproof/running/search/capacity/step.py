@@ -9,6 +9,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE
 from swarmproof.judge.checks.performance.evidence import why_unproven
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
+from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
@@ -67,6 +68,8 @@ class Step:
     growth: float = GROWTH
     #: Even its quickest reply broke a threshold.
     is_hopeless: bool = False
+    #: Whether a stall of the generator could explain all its breaches.
+    has_stalled: bool = False
     #: The most frequent error.
     failure: str = ""
     measured_s: float = 0.0
@@ -151,6 +154,11 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
+    if step.breaches and not step.doubt and store.evidence.stalls.long(start, span.end_s):
+        limits = (*goal.limits, goal.failure_limit)
+        excused = {name_of(limit) for limit in limits if is_excused(store, limit, [(start, window.until)], span)}
+        if all(breach in counted and breach.limit in excused for breach in step.breaches):
+            step.has_stalled, step.doubt = True, f"{step.breaches[0].text}, but the load generator stalled"
     step.measured_s = max(1.0, span.end_s - start)
     if step.breaches == counted and not step.doubt:  # a hang, a crash or a wrong reply needs no further requests
         step.size = sample_size(window, goal, counted)

@@ -1,0 +1,22 @@
+"""The figure that a compared run might have had without the long stalls of its generator."""
+
+import math
+
+from swarmproof.judge.checks.generator import long_stalls
+from swarmproof.judge.checks.performance.limit_names import find_metric
+from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
+from swarmproof.judge.checks.performance.stalled_limits import best_figure
+from swarmproof.records.measurements.latency import LatencyStore
+
+
+def figure_without_stalls(store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
+    """Return the best value that `measured` can stand for. The bounds of a recovery already allow for stalls."""
+    if metric == RECOVERY or not long_stalls(store):
+        return measured
+    info, span = find_metric(store, name), store.span()
+    is_time = metric not in NOT_TIMES and (not info or info.is_time)
+    sign, unit = (">", "/s") if metric == "rate" else ("<", "s" if is_time else None)
+    limit = Limit(metric, "", metric, name, None, None, sign, measured, unit, aborts=False)
+    stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
+    best = best_figure(store, limit, [(int(span.begin_s), stop)], span)
+    return measured if best is None else best
