@@ -26,9 +26,6 @@ BASIC_SCENES = ("readme", "history", "servers")
 AT_ONCE = 2
 STEP_DEADLINE_S = 90.0
 STOP_DEADLINE_S = 20.0
-#: A machine that has more to do than it can: the run is right to say so, whatever the document shows.
-BOTTLENECK = "the generator itself was the bottleneck"
-UNKNOWN = 2
 #: What a reader has in a checkout, without what earlier runs left there.
 NOT_IN_THE_FOLDER = frozenset({".git", ".venv", "runs", "test-reports", "build"})
 
@@ -74,11 +71,8 @@ class Folder:
                 os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
                 raise
-            starved = code == UNKNOWN and BOTTLENECK in output.read_text("utf-8")
-            assert starved or code == step.code, f"$ {text}\nended with {code}\n{output.read_text('utf-8')}"
+            assert code == step.code, f"$ {text}\nended with {code}\n{output.read_text('utf-8')}"
         said = output.read_text("utf-8")
-        if BOTTLENECK in said:
-            said = said.replace("verdict UNKNOWN", "verdict VALID (but for the generator)")
         for words in step.says:
             assert words in said, f"$ {text}\ndid not say {words!r}\n{said}"
         for port in self._ports:

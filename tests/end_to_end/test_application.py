@@ -10,7 +10,6 @@ import swarmproof
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.support.components import require, require_postgres
-from tests.support.verdicts import code_of_run
 
 SHOP = Path(__file__).with_name("shop")
 PLAN = {
@@ -36,7 +35,7 @@ def test_an_application_feels_a_link_fault_on_its_cache(tmp_path: Path) -> None:
     require_postgres()
     require("redis-server")
     result = swarmproof.run_plan(PLAN, users=3, out=tmp_path)
-    assert code_of_run(result.exit_code, result.directory) == 0, result
+    assert result.exit_code == 0, result
     run = RunDirectory.open(result.directory)
     (fault,) = read_faults(run)
     assert (fault.chosen, fault.took_effect) == ("redis-n1", True)

@@ -9,23 +9,21 @@ from swarmproof import run_plan
 from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_VALID
 from tests.end_to_end.conclusions.servers import serve
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 SCENARIO = Path(__file__).with_name("conclusions") / "threshold_scenario.py"
 
 
 @pytest.mark.further
 def test_only_a_change_to_the_slower_server_fails(tmp_path: Path) -> None:
-    def run(outcome: str, users: int) -> tuple[str, int]:
+    def run(outcome: str, users: int) -> str:
         with serve("threshold", outcome) as server:
             load = {"users": users, "spawn_rate": 100, "run_time": "15s"}
             result = run_plan(SCENARIO, host=server.url, out=tmp_path / outcome, **load)
-        assert code_of_run(result.exit_code, result.directory) == EXIT_VALID, result.output
-        return str(result.directory), result.exit_code
+        assert result.exit_code == EXIT_VALID, result.output
+        return str(result.directory)
 
     with ThreadPoolExecutor() as pool:
-        (fast, code_of_fast), (slow, _) = pool.map(run, ("valid", "invalid"), (1, 20))
-    # A run that the generator's lag has made UNKNOWN can fail a comparison, but cannot pass one.
-    for before, after, code in ((slow, fast, code_of_fast), (fast, slow, EXIT_THRESHOLD)):
+        fast, slow = pool.map(run, ("valid", "invalid"), (1, 20))
+    for before, after, code in ((slow, fast, EXIT_VALID), (fast, slow, EXIT_THRESHOLD)):
         done = swarmproof("compare", before, after, "--fail-if", "p50 > +10%", directory=tmp_path)
         assert done.returncode == code, done.stdout + done.stderr

@@ -32,9 +32,4 @@ def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untru
     details = swarmproof("report", "--details", "runs/latest", directory=tmp_path).stdout
     lines = re.findall(r"leader n\d killed at .* leads term \d+ after [\d.]+ s; first acknowledged write", details)
     assert len(lines) == 2, details
-    verdict = run.read_json("verdict.json")
-    undecided = {check["name"] for check in verdict["checks"] if check["verdict"] == "unknown"}
-    # Beside other tests the generator itself may be too slow to be believed, and says so. Nothing else may be in doubt.
-    assert undecided <= {"generator"}, done.stdout
-    assert not [check for check in verdict["checks"] if check["verdict"] == "invalid"], done.stdout
-    assert done.returncode == (2 if undecided else 0), done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -8,8 +8,8 @@ from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 
 PLAN = """
 seed = 3
@@ -53,7 +53,7 @@ def test_a_killed_etcd_leader_costs_time_and_no_write(stale: int, tmp_path: Path
     require("etcd")
     (tmp_path / "mine.toml").write_text(PLAN.format(stale=stale))
     done = swarmproof("run", "mine.toml", directory=tmp_path, timeout_s=250)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     run = RunDirectory.open(tmp_path / "runs" / "latest")
     (fault,) = read_faults(run)
     assert fault.took_effect
@@ -83,5 +83,5 @@ def test_keys_that_another_client_deletes_are_lost(tmp_path: Path) -> None:
     require("curl")
     (tmp_path / "mine.toml").write_text(WIPED)
     (tmp_path / "all-keys.json").write_text('{"key": "AA==", "range_end": "AA=="}')
-    assert_exit(swarmproof("run", "mine.toml", directory=tmp_path), tmp_path, 1)
+    assert_exit(swarmproof("run", "mine.toml", directory=tmp_path), 1)
     assert RunDirectory.open(tmp_path / "runs" / "latest").read_json("verdict.json")["losses"]["lost"] > 0

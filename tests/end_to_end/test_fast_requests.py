@@ -14,7 +14,6 @@ from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
 from swarmproof.report.comparison.comparing import differences
 from swarmproof.report.contents import read_contents
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 ORDERS = 20
 TOKEN = "k3Jx9Qw7Lm2Zp5Vt"
@@ -104,7 +103,7 @@ def write_script(folder, names=("healthy",), *, is_traced=False):
 def run_locust(folder, shop, *options):
     command = [sys.executable, "-m", "locust", "--headless", "-H", shop.url, "--run-dir", "run", *options]
     done = subprocess.run(command, cwd=folder, timeout=200, check=False)
-    return code_of_run(done.returncode, folder / "run"), RunDirectory.open(folder / "run")
+    return done.returncode, RunDirectory.open(folder / "run")
 
 
 def ledgers_of(run):

@@ -11,7 +11,6 @@ import pytest
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
-from tests.support.verdicts import code_without_lag
 
 PASSWORD = "s3cret-Key-91"
 FIXED_TIME = 'run_time = "7s"\n'
@@ -52,8 +51,7 @@ def run(
     verdict = json.loads(next((folder / "runs").glob("*/verdict.json")).read_text())
     (ledger,) = (one for one in verdict["checks"] if one["name"] == "ledger charges")
     stored = [path.read_text(errors="replace") for path in (folder / "runs").rglob("*") if path.is_file()]
-    code = code_without_lag(done.returncode, verdict)
-    return code, ledger["evidence"], "".join([done.stdout, done.stderr, *stored])
+    return done.returncode, ledger["evidence"], "".join([done.stdout, done.stderr, *stored])
 
 
 def charged_twice(service: Sandbox) -> int:

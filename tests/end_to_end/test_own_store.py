@@ -9,7 +9,6 @@ from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
-from tests.support.verdicts import code_of_run
 from tests.users.store.small_store import Node, serving
 
 SMALL_USER = str(ROOT / "tests" / "users" / "store" / "small_user.py")
@@ -21,7 +20,7 @@ def run(host: str, folder: Path, *options: str, locustfile: str = SMALL_USER) ->
     done = swarmproof(
         "run", locustfile, "-u", "4", "-t", "3s", "--rate", "300", "--host", host, *options, directory=folder
     )
-    return code_of_run(done.returncode, folder / "runs" / "latest"), done.stdout + done.stderr
+    return done.returncode, done.stdout + done.stderr
 
 
 def latest(folder: Path) -> RunDirectory:

@@ -10,7 +10,7 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.end_to_end.shorter import run_shorter
 from tests.support.components import require_postgres
-from tests.support.verdicts import assert_exit
+from tests.support.console import assert_exit
 
 pytestmark = pytest.mark.further
 
@@ -38,7 +38,7 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(name: str, ve
     changes = CERTAIN_LOSS if verdict == "invalid" else SHORTER
     done = run_shorter([name], changes, tmp_path, until="# Users without a timeout")[name]
     run = RunDirectory.open(tmp_path / name / "runs" / "latest")
-    assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
+    assert_exit(done, 1 if verdict == "invalid" else 0)
     (fault,) = read_faults(run)
     assert fault.took_effect
     assert fault.after["term"] == fault.before["term"] + 1

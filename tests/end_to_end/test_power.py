@@ -10,9 +10,9 @@ import pytest
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from tests.end_to_end.shorter import run_shorter
 from tests.support.components import require, require_disks
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import process_with, wait_until
-from tests.support.verdicts import assert_exit
 
 #: Without a run time, the load outlasts the restart, however long that takes.
 SHORTER = {
@@ -30,7 +30,7 @@ def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) ->
     require_disks()
     runs = run_shorter(VERDICTS, SHORTER, tmp_path)
     for name, verdict in VERDICTS.items():
-        assert_exit(runs[name], tmp_path / name, 1 if verdict == "invalid" else 0)
+        assert_exit(runs[name], 1 if verdict == "invalid" else 0)
         faults = (tmp_path / name / "runs" / "latest" / "faults.jsonl").read_text()
         assert "reported no commit" not in faults, "a lone Redis does not count them"
         lost = (

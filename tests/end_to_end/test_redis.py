@@ -11,8 +11,8 @@ from swarmproof.records.run_directory import RunDirectory
 from tests.end_to_end.shorter import run_shorter
 from tests.ground_truth.expected import check_named
 from tests.support.components import require
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command, await_nothing_left, processes_with
-from tests.support.verdicts import assert_exit
 
 # Long enough for the Sentinels, who replace a silent master after 2 s.
 SHORTER = {'run_time = "30s"': 'run_time = "10s"', 'at = "5s"': 'at = "1s"', 'for = "10s"': 'for = "5s"'}
@@ -35,7 +35,7 @@ def test_a_failover_loses_writes_unless_a_replica_has_to_have_them(tmp_path: Pat
             assert done.returncode == 2
             assert check_named(stored, "linearizability")["verdict"] != "valid"
         else:
-            assert_exit(done, tmp_path / name, 1 if verdict == "invalid" else 0)
+            assert_exit(done, 1 if verdict == "invalid" else 0)
         (fault,) = read_faults(run)
         assert fault.took_effect
         assert fault.after["term"] == fault.before["term"] + 1

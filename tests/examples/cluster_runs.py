@@ -11,7 +11,6 @@ from swarmproof import RunResult, run_plan
 from tests.ground_truth.harness import json_lines
 from tests.support.leftovers import MARK, await_nothing_left
 from tests.support.processes import ROOT
-from tests.support.verdicts import code_of_run
 
 EXAMPLES = ROOT / "examples"
 
@@ -38,7 +37,7 @@ def log_of(result: RunResult, node: str) -> str:
 
 def assert_survives_all_three_faults(result: RunResult, elected: str) -> None:
     """`elected`: what a node logs when it becomes the leader of term `{term}`."""
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output
     faults = faults_of(result)
     assert [fault["kind"] for fault in faults if fault["took_effect"]] == ["partition", "pause", "kill"]
     for fault in faults:

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from swarmproof import run_plan
-from tests.support.verdicts import code_of_run
 
 PLAN = Path(__file__).parents[2] / "examples/chat/plan.toml"
 
@@ -15,7 +14,7 @@ PLAN = Path(__file__).parents[2] / "examples/chat/plan.toml"
 @pytest.mark.extended
 def test_the_restart_cuts_answers_and_the_limits_hold(tmp_path: Path) -> None:
     result = run_plan(PLAN, out=tmp_path)
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output
     first_s, gap_s, tokens_per_s, recovery_s, _ = (
         one["measured"] for one in result.checks["thresholds"].evidence["results"]
     )

@@ -11,7 +11,6 @@ import pytest
 from swarmproof import RunResult
 from tests.examples.cluster_runs import EXAMPLES, log_of, losses_of, run_example
 from tests.support.components import require, require_namespaces
-from tests.support.verdicts import code_of_run
 
 pytestmark = pytest.mark.stores
 
@@ -56,7 +55,7 @@ def test_only_w1_loses_what_the_old_primary_rolls_back(
     result = run(plan, tmp_path)
     losses = losses_of(result)
     print(f"{plan} {number}: lost {losses['lost']}, rolled back {rolled_back(result)};", result)
-    is_expected = (code_of_run(result.exit_code, result.directory), losses["lost"] > 0) == (code, plan == "w1")
+    is_expected = (result.exit_code, losses["lost"] > 0) == (code, plan == "w1")
     misses[plan] += not is_expected
     assert is_expected or misses[plan] <= may_miss, result.output
     assert (result.verdict == "invalid") == (result.exit_code == 1)

@@ -82,10 +82,9 @@ def allowed(case: Case, outcome: Outcome) -> set[str]:
 
 
 def is_undecided_by_setup(case: Case, outcome: Outcome) -> bool:
-    """The machine may be overloaded. The server only watches its backend, which so gets none of the load."""
+    """The server only watches its backend, which so gets none of the load."""
     undecided = {check["name"] for check in outcome.verdict["checks"] if check["verdict"] == UNKNOWN}
-    excused = {"generator"} if case.target in (COMMAND, EXTERNAL) else {"generator", "targets"}
-    return bool(undecided) and undecided <= excused
+    return case.target not in (COMMAND, EXTERNAL) and undecided == {"targets"}
 
 
 def name_in_log(operation: str) -> str:

@@ -7,7 +7,6 @@ from contextlib import closing
 
 import pytest
 
-from swarmproof.judge.checks.generator import MAX_HUB_LAG_S
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
@@ -111,7 +110,7 @@ def test_listeners_are_outside_the_period(tmp_path, way, workers):
     assert max(arrived) < contents.info.load.end_ns / 1e9 + block_s
     assert contents.info.load.hub_lag_max_s < block_s - 0.1
     assert not contents.info.load.lost_workers
-    assert done.returncode == (0 if way == "run" else 1) or contents.info.load.hub_lag_p99_s > MAX_HUB_LAG_S
+    assert done.returncode == (0 if way == "run" else 1)
     listeners, processes = contents.latency.listeners, workers + 1
     assert (listeners.outcomes()[OK], listeners.outcomes()[FAILED]) == (processes, 2 * processes)
     assert any("test_start" in text for text in contents.result.observed)

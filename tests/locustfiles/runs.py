@@ -15,7 +15,6 @@ from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import Process
-from tests.support.verdicts import code_of_run
 
 RUN_DEADLINE_S = 90.0
 #: The least run time of a load that a condition ends.
@@ -29,7 +28,7 @@ class LocustRun:
     """The outcome: exit code, output, Locust's own table and errors, violations by kind."""
 
     def __init__(self, exit_code: int, log: str, directory: Path) -> None:
-        self.exit_code = code_of_run(exit_code, directory / "run")
+        self.exit_code = exit_code
         self.log = log
         self.run = RunDirectory(directory / "run")
         table = directory / "stats.json"

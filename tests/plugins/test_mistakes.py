@@ -13,8 +13,8 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.systems import SYSTEMS
 from tests.plugins.page import register, save
+from tests.support.console import assert_exit
 from tests.support.processes import wait_until
-from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the fault uses prlimit")
 
@@ -158,7 +158,7 @@ def test_a_mistake_in_a_workload_makes_the_run_unknown(tmp_path, edit):
 @pytest.mark.extended
 def test_broken_parts_do_not_affect_a_run_that_does_not_use_them(tmp_path):
     edits = [("from resource", "from resources"), ('("post", "notes")', "None")]
-    assert_exit(run(tmp_path, edits), tmp_path, 0)
+    assert_exit(run(tmp_path, edits), 0)
 
 
 @pytest.mark.extended

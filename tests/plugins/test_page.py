@@ -14,7 +14,7 @@ import swarmproof
 from swarmproof import plugins
 from tests.documents.commands import all_commands, files_of
 from tests.plugins.page import PAGE, register, save
-from tests.support.verdicts import assert_exit
+from tests.support.console import assert_exit
 
 INSTALL, SYSTEM, FAULT, EXPLORE, WORKLOAD = (one.command for one in all_commands() if one.where.startswith(PAGE))
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="the fault uses prlimit")
@@ -45,14 +45,14 @@ def checks_in(folder):
 
 @pytest.mark.extended
 def test_the_system_survives_a_kill(run, tmp_path):
-    assert_exit(run(SYSTEM), tmp_path, 0)
+    assert_exit(run(SYSTEM), 0)
     assert checks_in(tmp_path)["linearizability"]["verdict"] == "valid"
 
 
 @pytest.mark.extended
 @on_linux
 def test_the_fault_breaks_the_system_until_it_is_healed(run, tmp_path):
-    assert_exit(run(FAULT), tmp_path, 0)
+    assert_exit(run(FAULT), 0)
     assert checks_in(tmp_path)["faults"]["evidence"]["took_effect"] == 1
     assert "Too many open files" in (tmp_path / "runs/latest/nodes/n1/log").read_text()
 
@@ -67,7 +67,7 @@ def test_explore_tries_the_fault_without_all_faults(run, tmp_path):
 
 @pytest.mark.further
 def test_the_workload_finds_every_note(run, tmp_path):
-    assert_exit(run(WORKLOAD), tmp_path, 0)
+    assert_exit(run(WORKLOAD), 0)
     evidence = checks_in(tmp_path)["durability"]["evidence"]
     assert evidence["acknowledged_writes"] > evidence["lost_writes"] == 0
 

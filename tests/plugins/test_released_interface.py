@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 import swarmproof
-from tests.support.verdicts import code_of_run
 
 
 @pytest.fixture(scope="module")
@@ -24,7 +23,7 @@ def run(tmp_path_factory):
 @pytest.mark.extended
 def test_the_system_survives_a_built_in_fault(run):
     result = run("notebook", faults=["pause notebook @2s for 500ms"])
-    assert code_of_run(result.exit_code, result.directory) == 0, result
+    assert result.exit_code == 0, result
     assert result.checks["notes"].evidence["lost_writes"] == 0
     assert [outage.kind for outage in result.outages] == ["pause"]
 

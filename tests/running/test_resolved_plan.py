@@ -97,7 +97,7 @@ def test_the_command_resolves_each_part_once(tmp_path: Path) -> None:
     (tmp_path / "plan.toml").write_text(SERVICES)
     command = [sys.executable, "-c", COUNTING, "run", "plan.toml", "--fault", "pause f00d @1s for 0.1s"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
-    assert done.returncode in (0, 2), done
+    assert done.returncode == 0, done
     counts = Counter((tmp_path / "counts").read_text().split())
     assert counts == {"graph": 1, "aims": 1, "fault": 2, "network": 1, "schedule": 1}
 

@@ -17,9 +17,9 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.running.plan.schema import plan_files
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command, await_nothing_left, processes_with, swarmproof
 from tests.support.processes import wait_until
-from tests.support.verdicts import assert_exit, code_of_run
 
 LIGHT = ("--rate", "100")
 FILES = ("run.json", "verdict.json", "report.html", "junit.xml", "latency.hlog", "requests.csv", "progress.jsonl")
@@ -43,7 +43,7 @@ def test_a_cluster_that_loses_its_leader_twice_is_judged_valid(tmp_path: Path) -
     plan = plan_files()["raft-failover"].read_text().partition("[[fault]]")[0].replace('run_time = "60s"', "")
     (tmp_path / "mine.toml").write_text(f"{plan}[evidence]\nrecovery_within_s = 4\n")
     done = swarmproof("run", "mine.toml", *load, *faults, directory=tmp_path, timeout_s=250)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     verdict = "verdict UNKNOWN" if done.returncode else "verdict VALID"
     assert verdict in done.stdout
     assert (
@@ -94,7 +94,7 @@ def test_a_fault_that_is_never_due_makes_the_verdict_unknown(tmp_path: Path) -> 
 def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: Path) -> None:
     limit = "rate over 2s > 9999999 abort"
     done = swarmproof("run", "envelope", "-t", "300s", *LIGHT, "-u", "2", "--threshold", limit, directory=tmp_path)
-    assert_exit(done, tmp_path, 4)
+    assert_exit(done, 4)
     run = latest(tmp_path)
     assert "rate over 2s is" in run.read_json(RUN_JSON)["load"]["aborted"]
     assert "the run was aborted because rate over 2s is" in done.stdout
@@ -104,7 +104,7 @@ def test_a_threshold_that_aborts_ends_the_run_early_with_exit_code_4(tmp_path: P
 def assert_open_load_is_issued(tmp_path: Path, *more: str) -> None:
     options = ("-t", "5s", "--rate", "0..200 in 2s then 200", "--arrivals", "poisson")
     done = swarmproof("run", "envelope", *options, *more, directory=tmp_path)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     load = latest(tmp_path).read_json(RUN_JSON)["load"]
     assert load["rate"] == "0..200 for 2s then 200"
     assert load["issued"] > 0
@@ -119,7 +119,7 @@ def test_an_open_load_says_what_became_of_its_arrivals(tmp_path: Path) -> None:
 @pytest.mark.extended
 def test_quiet_prints_the_result_only(tmp_path: Path) -> None:
     done = swarmproof("run", "envelope", "-t", "3s", *LIGHT, "-u", "2", "--quiet", directory=tmp_path)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     assert done.stderr == ""
     assert done.stdout.startswith("operation ")
     assert "ready at" not in done.stdout
@@ -176,7 +176,7 @@ def test_ctrl_c_during_a_load_shape_gives_a_verdict(workers: str, tmp_path: Path
     wait_until(lambda: any(line["operations"] for line in progress.read_new()), "a request")
     command.signal(signal.SIGINT)
     text = command.read_until("report.html")
-    assert code_of_run(command.wait(60), latest(tmp_path).path) == 0, text
+    assert command.wait(60) == 0, text
     await_nothing_left(command.mark)
     assert latest(tmp_path).read_json(RUN_JSON)["interrupted"] is True
     command.close()
@@ -186,7 +186,7 @@ def test_ctrl_c_during_a_load_shape_gives_a_verdict(workers: str, tmp_path: Path
 def test_down_ends_a_run_like_ctrl_c(tmp_path: Path) -> None:
     command = start(tmp_path, "envelope", "-t", "300s", *LIGHT)
     assert swarmproof("down", directory=tmp_path).returncode == 0
-    assert code_of_run(command.wait(60), latest(tmp_path).path) == 0
+    assert command.wait(60) == 0
     await_nothing_left(command.mark)
     command.close()
 
@@ -296,7 +296,7 @@ def test_faults_can_be_struck_by_hand_during_a_run(tmp_path: Path) -> None:
     assert "load: " in swarmproof("status", directory=tmp_path).stdout
     output = command.read_until("report ")
     done = subprocess.CompletedProcess([], command.wait(60), output, command.log())
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     (record,) = read_faults(latest(tmp_path))
     assert (record.kind, record.chosen, record.took_effect) == ("pause", "envelope", True)
     with latest(tmp_path).file("outages.csv").open() as file:

@@ -140,9 +140,7 @@ def server(project: Path) -> Iterator[None]:
 
 
 def assert_ended(done: "subprocess.CompletedProcess[str]", code: int) -> None:
-    """A machine that has more to do than it can makes a run unknown, and is right to."""
-    starved = done.returncode == 2 and "the generator itself was the bottleneck" in done.stdout
-    assert starved or done.returncode == code, done.stdout + done.stderr
+    assert done.returncode == code, done.stdout + done.stderr
 
 
 def last_run(project: Path) -> RunDirectory:

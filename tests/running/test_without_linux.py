@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from swarmproof.running.plan.schema import plan_files
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT
-from tests.support.verdicts import assert_exit
 
 pytestmark = pytest.mark.extended
 
@@ -32,5 +32,5 @@ def test_a_leader_is_killed_and_judged_without_epoll_waitid_proc_and_fdatasync(
     (tmp_path / "mine.toml").write_text(f"{plan}[evidence]\nrecovery_within_s = 4\n")
     faults = [word for fault in FAULTS for word in ("--fault", fault)]
     done = swarmproof("run", "mine.toml", "-u", "4", *faults, directory=tmp_path, timeout_s=250)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     assert "3 of 3 faults took effect" in done.stdout

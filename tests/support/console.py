@@ -12,3 +12,8 @@ def answers_in(output: str) -> dict[str, str]:
     answers = dict(line.split(maxsplit=1) for line in re.sub(r"\n +", " ", end).splitlines()[-8:])
     assert list(answers) == LABELS, end
     return answers
+
+
+def assert_exit(done, expected: int) -> None:
+    """Compare the exit code of a completed command, and show its output if it differs."""
+    assert done.returncode == expected, done.stdout + done.stderr

@@ -184,7 +184,7 @@ def test_the_proxy_serves_only_peers_that_cannot_bypass_it(command: str, init: A
 @pytest.mark.parametrize("network", ["", pytest.param("namespaces", marks=pytest.mark.extended)])
 def test_the_users_standing_finds_the_leader(tmp_path: Path, network: str) -> None:
     done = run(tmp_path, network)
-    assert done.returncode in (0, 2), done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
     records = RunDirectory.open(tmp_path / "runs" / "latest")
     assert not read_clusters(records)  # it was not taken for an existing cluster
     (fault,) = read_faults(records)

@@ -10,8 +10,8 @@ from swarmproof.judge import judge
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.run_info import RunInfo, update_run_info
 from tests.report.made import valid_run
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 
 FAILOVER = {"new_leader_s": 1.0, "first_ack_s": 1.1, "away_s": 8.0}
 
@@ -71,7 +71,7 @@ def test_bad_input_is_refused_before_the_start(tmp_path: Path, nodes: int, argum
 @pytest.mark.further
 def test_a_new_cluster_passes(tmp_path: Path) -> None:
     write_cluster("mine", tmp_path)
-    assert_exit(swarmproof("election-test", "plan.toml", directory=tmp_path), tmp_path, 0)
+    assert_exit(swarmproof("election-test", "plan.toml", directory=tmp_path), 0)
 
 
 @pytest.mark.further

@@ -22,9 +22,8 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_its_plan_ends_with_a_verdict_from_another_folder_too(written: Path) -> None:
     done = run("swarmproof.commands.cli", "run", f"{written.name}/plan.toml", "-t", "7s", directory=written.parent)
     assert "device_lines ready at " in done.stdout
-    starved = "the generator itself was the bottleneck" in done.stdout
-    assert starved or "verdict VALID" in done.stdout, done.stdout + done.stderr
-    assert done.returncode == (2 if starved else 0), done.stdout + done.stderr
+    assert "verdict VALID" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.extended

@@ -8,7 +8,6 @@ from typing import NamedTuple
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 APP = Path(__file__).with_name("versioned_app.py")
 #: An instance can serve before its probe has passed.
@@ -96,7 +95,7 @@ class Run:
         (folder / "plan.toml").write_text(plan)
         self.folder, self.directory = folder, RunDirectory(folder / "runs" / "latest")
         done = swarmproof("run", "plan.toml", *arguments, directory=folder, timeout_s=timeout_s)
-        self.output, self.code = done.stdout + done.stderr, code_of_run(done.returncode, self.directory.path)
+        self.output, self.code = done.stdout + done.stderr, done.returncode
 
     @property
     def faults(self):

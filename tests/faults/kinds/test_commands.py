@@ -23,9 +23,9 @@ from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.shell import expand_for_shell
 from tests.faults.kinds.deploy_runs import Run
 from tests.faults.kinds.test_deploys import plan
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import Process, ServerProcess, wait_until
-from tests.support.verdicts import assert_exit
 
 Strike = Callable[[str], FaultRecord]
 LOAD = '[load]\nlocustfile = "envelope"\n'
@@ -230,7 +230,7 @@ def test_a_run_against_a_server_that_runs_already(tmp_path: Path) -> None:
             f'check = "grep -q stopped /proc/{server.pid}/status"\nheal = "kill -CONT {server.pid}"\n'
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
-        assert_exit(done, tmp_path, 0)
+        assert_exit(done, 0)
         assert "1 of 1 faults took effect" in done.stdout
         run = RunDirectory(tmp_path / "runs" / "latest")
         (record,) = read_faults(run)

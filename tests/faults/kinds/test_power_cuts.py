@@ -9,7 +9,6 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.support.components import require_disks
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 APP = """
 import os, sys, threading, time
@@ -108,7 +107,7 @@ def test_only_a_sync_before_the_reply_is_valid(tmp_path, how, path, pause_s, cod
     done, run = swarmproof("run", "plan.toml", directory=tmp_path), RunDirectory(tmp_path / "runs/latest")
     print(done.stdout, done.stderr)
     lost = set((tmp_path / "acknowledged").read_text().split()) - set((tmp_path / path).read_text().split())
-    assert (code_of_run(done.returncode, run.path), bool(lost)) == (code, code == EXIT_INVALID)
+    assert (done.returncode, bool(lost)) == (code, code == EXIT_INVALID)
     assert read_faults(run)[0].figures["away_s"] >= 1
     if code == EXIT_UNKNOWN:
         assert "{data}" in run.read_json("verdict.json")["findings"][0]["next_step"]

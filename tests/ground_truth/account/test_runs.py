@@ -17,7 +17,6 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.account.server import serving
 from tests.support.processes import Process
-from tests.support.verdicts import code_without_lag
 
 SCRIPT = str(Path(__file__).with_name("users.py"))
 CLIENTS = [("locust", "HttpUser"), ("swarmproof", "FastHttpUser"), ("locust", "FastHttpUser")]
@@ -78,7 +77,7 @@ class Run:
         print(done.stdout[-4000:], done.stderr[-4000:])
         self.directory, self.log = RunDirectory.open(folder / "runs/latest"), server.log
         self.verdict = self.directory.read_json("verdict.json")
-        self.code = code_without_lag(done.returncode, self.verdict)
+        self.code = done.returncode
         (self.check,) = [check for check in self.verdict["checks"] if check["name"] == "load"]
         self.classes = {row["name"]: row for row in self.check["evidence"]["classes"]}
         self.workers = self.check["evidence"]["workers"]

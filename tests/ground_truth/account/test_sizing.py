@@ -12,8 +12,8 @@ from swarmproof.records.measurements.latency import OK, LatencyRecorder, Latency
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 
 SCRIPT = """
 import time
@@ -63,7 +63,7 @@ def test_the_advised_users_reach_the_rate(tmp_path):
     _, sizing, findings = run(tmp_path, "-u 3 --rate 20", cpu_s=0, sleep_s=0.5)
     assert (sizing.processes, 10 < sizing.users < 20) == (0, True)
     done, sizing, _ = run(tmp_path, re.search(r"-u \d+", findings)[0] + " --rate 20", cpu_s=0, sleep_s=0.5)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
 
 
 def sized(account=(), others=(), has_faults=False, **load):

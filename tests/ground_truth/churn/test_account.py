@@ -14,8 +14,8 @@ from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 
 SCRIPT = """\
 import os, signal
@@ -55,7 +55,7 @@ def test_a_lost_worker_fails_the_run_unless_it_is_tolerated(tmp_path: Path) -> N
     (tmp_path / "locustfile.py").write_text(SCRIPT)
     (tmp_path / "plan.toml").write_text(PLAN)
     done = swarmproof("run", "plan.toml", directory=tmp_path, timeout_s=200)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     assert (tmp_path / "taken-over").exists()
     run = RunDirectory.open(tmp_path / "runs" / "latest")
     assert len(read_run_info(run).load.lost_workers) == 1

@@ -17,7 +17,6 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from tests.ground_truth.churn.fleet import CUSTOMERS, HOSTS, RATE, Fleet
 from tests.load.fleet.network import Network, require_namespaces
-from tests.support.verdicts import code_without_lag
 
 pytestmark = [pytest.mark.root, pytest.mark.extended]
 
@@ -84,7 +83,7 @@ def test_the_verdict_is_true(network: Network, tmp_path: Path, load: str, is_los
         assert code in ((1, 2) if is_lossy else (2,))
         assert verdict["answers"]["data"]["value"] != "yes"
     else:
-        assert code_without_lag(code, verdict) == is_lossy
+        assert code == is_lossy
     if load == "ledger":
         found = sum(check["evidence"].get("lost") or 0 for check in verdict["checks"])
         lost = sum(row.is_lost for row in fleet.served())
@@ -115,7 +114,7 @@ def test_limits_are_judged_without_the_lost_workers(network: Network, tmp_path: 
     fleet.master.signal(signal.SIGINT)
     code, verdict = fleet.result()
     assert_counts(fleet, verdict)
-    assert code_without_lag(code, verdict) == 0
+    assert code == 0
     assert [row["holds"] for row in evidence(verdict, "thresholds")["results"]] == [True]
 
 

@@ -15,7 +15,6 @@ from tests.ground_truth.clusters import parent
 from tests.ground_truth.clusters.test_services import CODES, SCENARIO
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
 from tests.support.leftovers import await_nothing_left
-from tests.support.verdicts import code_without_lag
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="child processes are read from /proc")
 
@@ -75,7 +74,7 @@ def test_the_verdict_agrees_with_the_fate_of_the_worker(tmp_path, behaviour, fau
     found.discard(("crashed child", "explained"))  # the victim of `kill-child`
     assert (truth, found, any("child process" in one for one in verdict["not_checked"])) == expected
     is_unknown = any(effect == "unknown" for _, effect in found)
-    assert code_without_lag(code, verdict) == CODES["unknown" if is_unknown else "valid"], verdict["summary"]
+    assert code == CODES["unknown" if is_unknown else "valid"], verdict["summary"]
 
 
 @pytest.mark.skipif(IS_BLIND, reason="needs Linux 6.15")

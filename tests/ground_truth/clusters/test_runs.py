@@ -12,7 +12,6 @@ from tests.ground_truth.expected import EXIT_CODES, allowed_verdicts, assert_los
 from tests.ground_truth.live import USERS
 from tests.ground_truth.store import LOSES
 from tests.support.components import require_namespaces
-from tests.support.verdicts import code_without_lag
 
 #: A generous limit for what one stalled client retransmits during a cut.
 TCP_PACKETS = 15
@@ -48,7 +47,7 @@ def test_a_run_agrees_with_the_logs(tmp_path: Path, case: Case) -> None:
 
     assert bool(truth.lost) == (case.behaviour == LOSES)
     (expected,) = allowed_verdicts(truth, "keys", None)
-    assert code_without_lag(outcome.exit_code, verdict) == EXIT_CODES[expected], verdict["summary"]
+    assert outcome.exit_code == EXIT_CODES[expected], verdict["summary"]
     assert_losses(verdict, truth, "keys", 2 * USERS)  # in flight at the fault, and at the end
 
 

@@ -11,7 +11,6 @@ from tests.ground_truth.clusters import worker
 from tests.ground_truth.clusters.worker import DEGRADES, EXITS, LOOPS, PERIODIC, RETRIES, STUCK
 from tests.ground_truth.harness import DEADLINE_S, Harness, table
 from tests.support.leftovers import await_nothing_left
-from tests.support.verdicts import code_without_lag
 from tests.systems.compose import images
 
 SCENARIO = """
@@ -128,7 +127,7 @@ def test_the_verdict_agrees_with_the_workers_log(tmp_path, case):
         code, verdict, events = run.outcome(case)
     assert {"unhealthy", "exit"} & set(events)
     assert case.ends in ("", events[-1])
-    assert code_without_lag(code, verdict) == CODES[case.verdict], verdict["summary"]
+    assert code == CODES[case.verdict], verdict["summary"]
     found = [one for one in verdict["observations"] if one["check"] == "services"]
     assert {one["subject"] for one in found} <= {"worker"}
     deciding = {one["effect"] for one in found} - {"explained"}

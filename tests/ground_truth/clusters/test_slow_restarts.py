@@ -12,7 +12,6 @@ from tests.ground_truth.clusters.test_services import SCENARIO
 from tests.ground_truth.clusters.worker import EXITS, LOOPS, RETRIES
 from tests.ground_truth.harness import table
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_without_lag
 from tests.systems.compose import images as container_images
 from tests.systems.kubernetes import images as pod_images
 from tests.systems.kubernetes.cluster import CONTEXT
@@ -78,6 +77,6 @@ def test_the_deadline_allows_for_a_restart_but_not_for_a_crash_loop(tmp_path, pl
     _, after_exit = (run / "nodes/web/log").read_text().split('{"event": "exit"}', 1)
     assert ('{"event": "healthy"}' in after_exit) == (behaviour == EXITS)
     verdict = json.loads((run / "verdict.json").read_text())
-    assert code_without_lag(done.returncode, verdict) == code
+    assert done.returncode == code
     (fault,) = next(check for check in verdict["checks"] if check["name"] == "faults")["evidence"]["faults"]
     assert fault["deadline_s"] > 15 or behaviour == LOOPS

@@ -12,7 +12,6 @@ from swarmproof.judge import kinds as finding_kinds
 from swarmproof.records.measurements.connection_account import MAX_CAUSES, ConnectionAccount, DropCause
 from swarmproof.running.plan.toml import dump_toml
 from tests.support.load_shapes import until_logged
-from tests.support.verdicts import code_without_lag
 
 SERVER = str(Path(__file__).with_name("server.py"))
 SCRIPT = """
@@ -46,10 +45,9 @@ class Run:
         print(done.stdout, done.stderr)
         self.console, self.path = done.stdout, folder / "runs/latest"
         verdict = json.loads((self.path / "verdict.json").read_text())
-        self.code = code_without_lag(done.returncode, verdict)
+        self.code = done.returncode
         self.evidence = {check["name"]: check["evidence"] for check in verdict["checks"]}
         self.kinds = {found["kind"] for found in verdict["findings"] if found["effect"] != "valid"}
-        self.kinds.discard(finding_kinds.GENERATOR_TROUBLE)
         self.connections = self.evidence["load"]["classes"][0]["connections"]
         self.counts = self.connections["held"], self.connections["dropped"]
         self.truth = Counter((folder / "connections.log").read_text().split())

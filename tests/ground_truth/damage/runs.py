@@ -105,12 +105,6 @@ def list_files(run: Path) -> None:
     directory.update_json("run.json", {})
     write_file_list(directory)
 
-
-def remove_lag(run: Path) -> None:
-    """Make the run that of a punctual generator."""
-    load = json.loads((run / "run.json").read_text())["load"]
-    RunDirectory(run).update_json("run.json", {"load": load | {"hub_lag_p99_s": 0.0}})
-    list_files(run)
     judge(run)
 
 

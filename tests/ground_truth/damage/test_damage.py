@@ -19,7 +19,6 @@ from swarmproof.running.plan.schema import TARGET_KINDS
 from tests.ground_truth.damage import damages, runs
 from tests.ground_truth.damage.runs import Real, RealRun
 from tests.ground_truth.entries import WORKLOADS
-from tests.support.verdicts import code_of_run
 
 #: Each kind of target with one workload, and each workload with several kinds.
 PAIRS = list(zip(cycle(runs.SIMULATED), runs.KINDS))
@@ -111,9 +110,7 @@ def test_real_run(tmp_path: Path, real: Real) -> None:
     options = ("-u", "10", "-r", "10") if real.workload == "lock" else ()
     with RealRun(real, tmp_path, options=options) as live:
         code, run = live.finish()
-        assert code_of_run(code, run) == 0
-    if code:  # a pause of the machine would make every copy UNKNOWN, damaged or not
-        runs.remove_lag(run)
+        assert code == 0
     verdict = judge(next(copies(run)), write=False).to_json()  # after everything has exited, and elsewhere
     assert is_plain_valid(verdict), verdict["summary"]
     random = Random(str(real))

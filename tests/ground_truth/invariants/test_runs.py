@@ -20,7 +20,6 @@ from tests.ground_truth.harness import DEADLINE_S
 from tests.ground_truth.invariants.words import WORDS
 from tests.ground_truth.renaming import SEED_VARIABLE, Renaming
 from tests.support.processes import ROOT, Process
-from tests.support.verdicts import code_without_lag
 
 pytestmark = pytest.mark.further
 
@@ -129,7 +128,7 @@ def test_writes_that_are_turned_away_test_nothing(
     done = run(tmp_path, "writing_users.py", workers=workers, target=f"/{target}", seed=seed)
     assert {line["path"] for line in done.served if line["method"] == "POST"} == {f"/{target}", "/session", "/away"}
     assert set(done.invariants.values()) == {"valid" if is_stored else "unknown"}
-    assert code_without_lag(done.verdict["exit_code"], done.verdict) == (0 if is_stored else 2)
+    assert done.verdict["exit_code"] == (0 if is_stored else 2)
     assert ("untested invariants" in done.kinds) != is_stored
     records = RunDirectory(tmp_path / "runs" / "latest")
     effects = read_run_info(records).load_effects

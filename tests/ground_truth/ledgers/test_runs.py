@@ -51,9 +51,7 @@ def test_ledgers_agree_with_the_log(tmp_path: Path, way: str, selection: str) ->
             wrong.append(check["reason"])
     assert not wrong, "\n".join(wrong)
 
-    undecided = [check["name"] for check in verdict["checks"] if check["verdict"] == UNKNOWN]
-    is_overloaded = overall == VALID and undecided == ["generator"]
-    assert verdict["verdict"] == (UNKNOWN if is_overloaded else overall), verdict["summary"]
+    assert verdict["verdict"] == overall, verdict["summary"]
     assert outcome.exit_code == EXIT_CODES[verdict["verdict"]]
     if way in live.WITH_PLAN and selection == "all":
         assert_limits_are_stated(verdict)

@@ -34,7 +34,7 @@ def run(
         load["env"] = {"SCRIPT": script, "CLIENT": client}
         result = run_plan({"load": load, "thresholds": {"recovery": "< 2s"}} | plan, out=folder)
     check = result.checks["thresholds"]
-    observed = {(one["kind"], one["subject"]) for one in result.observations if one["kind"] != "generator trouble"}
+    observed = {(one["kind"], one["subject"]) for one in result.observations}
     return Outcome(server, check.verdict, check.evidence["results"][0]["measured"], observed, result)
 
 

@@ -73,9 +73,9 @@ class Answer(NamedTuple):
 
     @classmethod
     def of(cls, verdict: Mapping[str, Any], schedule: Schedule) -> "Answer":
-        """Read verdict.json. Limits are compared separately, and a busy machine says nothing about the server."""
+        """Read verdict.json. Limits are compared separately."""
         checks = {check["name"]: check for check in verdict["checks"]}
-        verdicts = {check["verdict"] for name, check in checks.items() if name not in ("thresholds", "generator")}
+        verdicts = {check["verdict"] for name, check in checks.items() if name != "thresholds"}
         results, evidence = checks["thresholds"]["evidence"]["results"], checks["liveness"]["evidence"]
         unplanned = [row for row in evidence.get("unplanned_outages", ()) if not row["is_doubtful"]]
         bounds = [(row["outage_at_least_s"], row["outage_s"]) for row in evidence.get("requests", ())]

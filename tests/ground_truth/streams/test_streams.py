@@ -13,7 +13,6 @@ import pytest
 from swarmproof import run_plan
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
-from tests.support.verdicts import code_of_run
 
 pytestmark = pytest.mark.slow
 extended = pytest.mark.extended
@@ -44,7 +43,7 @@ class Outcome(NamedTuple):
 
     @property
     def exit_code(self) -> int:
-        return code_of_run(self.result.exit_code, Path(self.result.directory))
+        return self.result.exit_code
 
     @property
     def counts(self) -> tuple[int, int, int]:
@@ -64,7 +63,7 @@ def run(folder: Path, client: str, script: str, query: str, seconds: int, **plan
         result,
         [json.loads(line) for line in log.read_text().splitlines()],
         LatencyStore.load(RunDirectory(Path(result.directory))),
-        {one["kind"] for one in result.observations} - {"generator trouble", "weak threshold"},
+        {one["kind"] for one in result.observations} - {"weak threshold"},
         {one["limit"].partition(" <")[0]: one for one in results},
     )
 

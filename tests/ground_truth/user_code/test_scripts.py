@@ -20,7 +20,6 @@ from swarmproof.running.thread_errors import observe_thread_errors
 from swarmproof.users.store.asking import Answer
 from swarmproof.workloads.sets.tasks import LARGE, Sets
 from tests.locustfiles.runs import LocustRun, run_locust
-from tests.support.verdicts import code_without_lag
 from tests.users.dishonest.f00d_device import DISCONNECT, Device
 from tests.users.test_envelope import BUSY, BusyServer
 
@@ -93,7 +92,7 @@ def observed(result: LocustRun) -> dict[tuple[str, str, str], int]:
 
 def exit_code(result: LocustRun) -> int:
     verdict = judge(result.run)
-    return code_without_lag(verdict.exit_code, verdict.to_json())
+    return verdict.exit_code
 
 
 @pytest.mark.extended

@@ -64,7 +64,7 @@ def test_it():
     result = run_plan("envelope", thresholds=["p50 < 1us"], **common)
     healthy = in_native_thread.get()
     assert healthy.directory != result.directory
-    assert healthy.ok or healthy.checks["generator"].verdict == "unknown"
+    assert healthy.ok
     own.communicate(b"")
     assert own.returncode == 7
     pathlib.Path("expected").write_text(f"{result.reason}\\n{result.report}")

@@ -21,7 +21,7 @@ from swarmproof.running.launcher.pods.gateway import Gateway
 from swarmproof.running.launcher.pods.session import COMMAND, Session
 from tests.running.launcher import local_pods
 from tests.running.search.orders import write_plan
-from tests.support.verdicts import assert_exit
+from tests.support.console import assert_exit
 
 pytestmark = pytest.mark.further
 
@@ -154,7 +154,7 @@ def test_a_run_loads_and_reads_through_its_pod(tmp_path, monkeypatch, has_key):
     plan = write_plan(tmp_path, "safe", table)
     command = [sys.executable, "-P", local_pods.__file__, tmp_path / "pod", "run", plan, "--workers=1", "-t", "3s"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=200, check=False)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     checks = json.loads((tmp_path / "runs/latest/verdict.json").read_text())["checks"]
     (written,) = (check["evidence"]["acknowledged_writes"] for check in checks if check["name"] == "ledger orders")
     logged = (tmp_path / "app/truth").read_text().count('"acknowledged"')

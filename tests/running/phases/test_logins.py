@@ -10,7 +10,6 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.phases.logins import LoginWait
 from swarmproof.running.phases.slow_start import BASELINE_S
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 
 @pytest.mark.parametrize(
@@ -68,4 +67,4 @@ def test_a_generated_plan_kills_after_the_last_login(tmp_path, workers):
     result = run_plan(next(tmp_path.glob("*.toml")), workers=workers, out=tmp_path / "runs", timeout=250)
     (kill,) = read_faults(RunDirectory.open(result.directory))
     assert [int(at_ns) < kill.requested_ns for at_ns in (tmp_path / "logins").read_text().split()] == [True] * 20
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output

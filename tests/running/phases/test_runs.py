@@ -17,9 +17,9 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from tests.load.timing.test_rate_shape import answers
 from tests.running.search.orders import write_plan
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
-from tests.support.verdicts import assert_exit, code_of_run
 
 QUICK = 'warm_up = "1s"\n[evidence]\nrecovery_within_s = 2\n'
 KILL = "kill shop @3s restart 0.2s"
@@ -39,7 +39,7 @@ def test_a_load_ends_by_itself_after_all_five_phases(tmp_path, options):
     files = f'options = {{ html = "{tmp_path}/own.html", csv = "{tmp_path}/own" }}\n'
     plan = tmp_path / write_plan(tmp_path, "safe", files + QUICK)
     result = run_plan(plan, faults=[KILL], out=tmp_path / "runs", timeout=200, **options)
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output
     info, (kill,) = read_run_info(latest(tmp_path)), read_faults(latest(tmp_path))
     assert (info.ending.cause, info.interrupted, has_ended_early(latest(tmp_path))) == (DECIDED, False, False)
     ends_ns = [info.load.warm_up_end_ns, kill.requested_ns, kill.healed_ns, kill.healed_ns + 2e9, info.load.end_ns]
@@ -60,7 +60,7 @@ def test_a_restart_may_outlast_only_the_default_limit_of_a_start(tmp_path, limit
     wrapper = json.dumps(["sh", "-c", 'test -e {data}/orders && sleep 35; exec "$@"', "sh"])[:-1]
     plan.write_text(plan.read_text().replace("command = [", f"{limit}command = {wrapper}, "))
     result = run_plan(plan, faults=[KILL], out=tmp_path / "runs", timeout=250)
-    assert (code_of_run(result.exit_code, result.directory) == 0) == is_healed, result.output
+    assert (result.exit_code == 0) == is_healed, result.output
     assert bool(read_faults(latest(tmp_path))[0].error) != is_healed
 
 
@@ -79,7 +79,7 @@ def test_a_server_that_fails_after_its_first_recovery_is_invalid(tmp_path):
 def test_the_engine_ends_after_a_triggered_fault_and_under_one_that_stays(tmp_path, fault):
     (tmp_path / "plan.toml").write_text(f'[[target]]\nkind = "envelope"\n[load]\nlocustfile = "envelope"\n{QUICK}')
     done = swarmproof("run", "plan.toml", "--engine", "--rate=300", "--fault", fault, directory=tmp_path)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     info = read_run_info(latest(tmp_path))
     assert (info.ending.cause, info.phases[-1].name) == (DECIDED, PHASES[-1])
 
@@ -113,7 +113,7 @@ def test_each_test_in_the_web_ui_ends_by_itself(tmp_path):
             info = read_run_info(latest(tmp_path))
             assert (info.ending.cause, info.interrupted, len(info.phases)) == (DECIDED, False, len(PHASES))
         command.signal(signal.SIGINT)
-        assert code_of_run(command.wait(60), latest(tmp_path).path) == 0
+        assert command.wait(60) == 0
 
 
 @pytest.mark.extended
@@ -123,6 +123,6 @@ def test_stages_begin_after_the_logins_and_end_the_load(tmp_path, words):
     with (tmp_path / "app/locustfile.py").open("a") as file:
         file.write("    def on_start(self):\n        import time\n        time.sleep(3)\n")
     done = swarmproof("run", plan, "--rate", "10 for 3s", "--threshold", "p90<1s", *words, directory=tmp_path)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     assert 28 <= (tmp_path / "app/truth").read_text().count('"acknowledged"') <= 33
     assert (read_run_info(latest(tmp_path)).ending.cause, has_ended_early(latest(tmp_path))) == (RUN_TIME, False)

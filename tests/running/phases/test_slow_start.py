@@ -9,7 +9,6 @@ from swarmproof.judge.outages.baseline import Counts
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.phases.slow_start import BASELINE_S, FIRST_SUCCESS_WITHIN_S, SlowStart
-from tests.support.verdicts import code_of_run
 
 SERVER = """
 import http.server, pathlib, sys, time
@@ -69,6 +68,6 @@ def test_a_kill_that_is_due_before_the_first_success(tmp_path, options, code):
         (tmp_path / name).write_text(text)
     faults = ["kill app @4s restart 0.2s"]
     result = run_plan(tmp_path / "plan.toml", faults=faults, out=tmp_path / "runs", timeout=200, **options)
-    assert code_of_run(result.exit_code, result.directory) == code, result.output
+    assert result.exit_code == code, result.output
     (kill,) = read_faults(RunDirectory.open(tmp_path / "runs/latest"))
     assert (kill.elapsed_s > 6 + BASELINE_S) == (code == 0)

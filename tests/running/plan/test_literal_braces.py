@@ -163,7 +163,7 @@ def test_a_run_passes_the_braces_on_and_prints_the_warning(tmp_path: Path) -> No
         'env = { FORMAT = " {request.url} {web.name}" }\n[load]\nlocustfile = "visitor.py"\nusers = 1\nrun_time = 1\n'
     )
     done = swarmproof("run", "plan.toml", directory=tmp_path)
-    assert done.returncode in (0, 2), done.stdout + done.stderr  # a busy machine may make the generator late
+    assert done.returncode == 0, done.stdout + done.stderr
     assert (tmp_path / "received").read_text() == ":{env.PORT} {request.url} {web.name}"
     assert done.stderr.count("warning: plan.toml, line ") == 2
     assert "ended_by_script" not in (tmp_path / "runs/latest/run.json").read_text()

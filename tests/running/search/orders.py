@@ -5,7 +5,6 @@ import sys
 from pathlib import Path
 
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 SECRET = "s3cret-of-the-plan"
 LOCUSTFILE = f"""
@@ -55,7 +54,7 @@ def truly_lost(folder: Path, run: dict) -> int:
 
 
 def code_of(run: dict) -> int:
-    return code_of_run(run["exit_code"], Path(run["directory"]))
+    return run["exit_code"]
 
 
 def files_with_the_secret(folder: Path) -> list[Path]:

@@ -19,7 +19,6 @@ from swarmproof.targets.runtime.ending import Terminated
 from tests.ground_truth.damage.runs import list_files
 from tests.running.search.orders import SECRET, command, files_with_the_secret, truly_lost, write_plan
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import code_of_run
 
 pytestmark = pytest.mark.further
 
@@ -143,4 +142,4 @@ def test_only_the_kill_remains_and_the_short_plan_fails_again(folder):
     assert any(run_plan(folder / "bug.toml", out=folder / "again").ledgers["orders"].lost for _ in range(3))
     (folder / "bug.toml").write_text((folder / "bug.toml").read_text().replace('"lazy"', '"safe"'))
     fixed = run_plan(folder / "bug.toml", out=folder / "again")
-    assert code_of_run(fixed.exit_code, fixed.directory) == 0, fixed.output
+    assert fixed.exit_code == 0, fixed.output

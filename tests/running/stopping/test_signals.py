@@ -19,7 +19,6 @@ from tests.running.stopping.web_site import served, write_plan
 from tests.running.test_run import latest
 from tests.support.leftovers import Command, await_nothing_left, swarmproof
 from tests.support.processes import Process, wait_until
-from tests.support.verdicts import code_of_run
 
 REMOTE_WORKER = """\
 import os, locust.runners
@@ -63,7 +62,7 @@ def test_nohup_protects_a_run_and_its_generators(tmp_path: Path) -> None:
         for child in psutil.Process(command.pid).children(recursive=True):
             if {"--master", "--worker"} & set(child.cmdline()):
                 child.send_signal(signal.SIGHUP)
-        assert code_of_run(command.wait(60), latest(tmp_path).path) == 0
+        assert command.wait(60) == 0
     assert read_run_info(latest(tmp_path)).ending.cause == RUN_TIME
 
 

@@ -8,10 +8,8 @@ from pathlib import Path
 import pytest
 import requests
 
-from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from tests.servers.clients import metric
 from tests.support.processes import ROOT, wait_until
-from tests.support.verdicts import code_without_lag
 from tests.systems.compose import stand_ins
 from tests.systems.compose.engine import docker
 
@@ -103,5 +101,5 @@ def test_a_leader_kill_and_restarted_workers_are_valid(stack: None, tmp_path: Pa
     wait_for_commits(new, new)
 
     verdict = stop(tmp_path)
-    assert verdict["verdict"] == "valid" or code_without_lag(EXIT_UNKNOWN, verdict) == EXIT_VALID, verdict
+    assert verdict["verdict"] == "valid", verdict
     assert sample("master", f'swarmproof_verdict{{verdict="{verdict["verdict"]}"}}', 9646) == 1

@@ -3,7 +3,6 @@
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_VALID
-from tests.support.verdicts import code_of_run
 from tests.systems.kubernetes.target_manifests import service, workload
 from tests.systems.kubernetes.target_runs import checks_of, lines_of, run, write_plan
 
@@ -24,5 +23,5 @@ def test_a_liveness_probe_may_take_longer_than_the_plain_deadline(tmp_path):
     write_plan(tmp_path, workload("web", livenessProbe=probe), service("web"), seconds=60, more=BREAK)
     done = run(tmp_path)
     assert any(line["kind"] == "restarted service" for line in lines_of(tmp_path, "observations.jsonl"))
-    assert code_of_run(done.returncode, tmp_path / "runs/latest") == EXIT_VALID
+    assert done.returncode == EXIT_VALID
     assert checks_of(tmp_path)["faults"]["evidence"]["faults"][0]["deadline_s"] > 25

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
-from tests.support.verdicts import assert_exit
 from tests.systems.kubernetes import images
 from tests.systems.kubernetes.cluster import (
     CONTEXT,
@@ -177,7 +177,7 @@ def test_two_pods_run_a_project_and_the_counts_equal_the_servers_log(fleet, shop
         )
         pods, in_cluster = fleet.pods(), objects("jobs,pods,configmaps,secrets,leases,events", fleet.namespace)
     done = running.result()
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
 
     posts, load = shop.log("/sound"), stored(tmp_path, "run.json")["load"]
     assert abs(load["issued"] + load["unissued"] - load["due"]) <= load["due_tolerance"]
@@ -209,7 +209,7 @@ def test_the_written_role_suffices_and_the_pods_get_their_settings(fleet, shop, 
         wait_until(lambda: running.done() or len(shop.log("/page")) > before, "the load", **SLOWLY)
         seen = objects("pods,endpointslices", fleet.namespace)
     done = running.result()
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     pod, *slices = seen
     assert (pod["metadata"]["labels"]["app"], pod["metadata"]["annotations"]["example.test/note"]) == ("web", "a=b")
     assert pod["spec"]["imagePullSecrets"] == [{"name": "x"}]
@@ -351,7 +351,7 @@ def test_the_workers_load_a_targets_service_by_its_name_and_no_fault_hits_them(
         running = pool.submit(swarmproof, "run", "plan.toml", *options, directory=tmp_path, timeout_s=250)
         wait_until(has_pull_secret, "a worker with the target's pull Secret", **SLOWLY)
     done = running.result()
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     load = stored(tmp_path, "run.json")["load"]
     assert load["host"].startswith("http://web.swarmproof-")
     # The replacement may be ready before the old pod exits, so no request has to fail.

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.documents.commands import files_of
-from tests.support.verdicts import assert_exit
+from tests.support.console import assert_exit
 from tests.systems.kubernetes.cluster import CONTEXT
 from tests.systems.kubernetes.target_manifests import listed, service, workload
 from tests.systems.kubernetes.target_runs import faults_of, run
@@ -22,5 +22,5 @@ def test_the_deleted_pod_is_replaced(tmp_path):
     web = workload("web", pod={"terminationGracePeriodSeconds": 2})
     (tmp_path / "k8s").mkdir()
     (tmp_path / "k8s/web.json").write_text(json.dumps(listed(web, service("web"))))
-    assert_exit(run(tmp_path), tmp_path, 0)
+    assert_exit(run(tmp_path), 0)
     assert [fault["took_effect"] for fault in faults_of(tmp_path)] == [True]

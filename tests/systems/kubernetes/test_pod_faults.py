@@ -16,7 +16,6 @@ import pytest
 from swarmproof.systems.kubernetes.agent.inside.lease import LEASE_S
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT, wait_until
-from tests.support.verdicts import code_of_run
 from tests.systems.kubernetes import peers
 from tests.systems.kubernetes.cluster import CONTEXT, NODE, SLOWLY, apply, kubectl, objects, restricted_kubeconfig
 from tests.systems.kubernetes.peers import ask, call
@@ -128,7 +127,7 @@ def test_each_fault_takes_effect_with_only_the_permissions_of_the_role(tmp_path,
             seen.append((time.monotonic_ns(), call(web, "db"), time.monotonic_ns()))
             time.sleep(0.2)
     records = faults_in(tmp_path)
-    assert code_of_run(run.returncode, tmp_path / "runs/latest") == 0
+    assert run.returncode == 0
     assert [record["took_effect"] and not record["error"] for record in records.values()] == [True] * 4
 
     def during(kind):

@@ -16,9 +16,9 @@ from urllib.request import urlopen
 import pytest
 
 from swarmproof.records.run import service_kinds as kinds
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command
 from tests.support.processes import ROOT, wait_until
-from tests.support.verdicts import assert_exit
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload
 from tests.systems.kubernetes.target_runs import BROWSING, checks_of, faults_of, lines_of, run, write_plan
@@ -116,7 +116,7 @@ def test_a_graceful_deletion_in_a_fresh_namespace_is_valid_and_leaves_no_secret(
         more='[[fault]]\nkind = "command"\nat = "1s"\nfor = "0.1s"\ncommand = "kubectl get pods -o name > pods.txt"',
     )
     done = run(tmp_path, "--fault", "delete web1 @2s")
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     latest = tmp_path / "runs/latest"
     logs = {name: (latest / "nodes" / name / "log").read_text() for name in ("web1", "web2", "kubernetes")}
     old, new = re.findall(r"web1 is pod (\S+)", logs["web1"])

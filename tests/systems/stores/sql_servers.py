@@ -121,8 +121,8 @@ def connected(url: str, mark: str = "") -> Iterator[Any]:
 
 
 def run_store(url: str, out: Path, *more: str) -> Path:
-    """A short run that must not be invalid; its directory. On a busy machine the generator may be late."""
+    """Make a short run that must be valid, and return its directory."""
     command = [sys.executable, "-m", "swarmproof", "run", "store", "--host", url, "-u4", "-t2s", "--rate=50/s"]
     done = subprocess.run([*command, "--claims=no lost writes", f"--out={out}", *more], timeout=WITHIN_S, check=False)
-    assert done.returncode in (0, 2)
+    assert done.returncode == 0, done.stdout + done.stderr
     return (out / "latest").resolve()

@@ -9,7 +9,6 @@ import pytest
 from swarmproof import run_plan
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.certificates import make_certificates
-from tests.support.verdicts import code_of_run
 
 IMPORTS = """
 import itertools, os, gevent, grpc
@@ -104,7 +103,7 @@ def run(stubs, tmp_path):
 def test_counts_agree_with_the_servers_log(run, faults, load):
     result = run(LEDGER, *faults, **load)
     keys, puts, stored = result.ledgers["keys"], result.requests[PUT], run.logged("put ")
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output
     assert result.ledgers["copies"].verdict == "valid", result.output
     assert 20 < keys.acknowledged <= stored == keys.found <= keys.acknowledged + keys.indeterminate
     assert puts.count - puts.failed == keys.acknowledged

@@ -5,7 +5,6 @@ import pytest
 from swarmproof import run_plan
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ROOT
-from tests.support.verdicts import code_of_run, code_without_lag
 from tests.users.rpc.seats import GUESTS, TOKEN, Service
 
 USERS = 4
@@ -103,7 +102,7 @@ def assert_counts(result, service):
 def test_a_login_and_a_ledger_are_a_complete_test_under_a_kill(tmp_path):
     service = Service("rpc-websockets", tmp_path)
     result = run_with_kill(service, SHORTEST, rate=100)
-    assert code_of_run(result.exit_code, result.directory) == 0, result.output
+    assert result.exit_code == 0, result.output
     assert_counts(result, service)
     assert service.calls()["login ok"] > result.requests["jsonrpc login"].count == 2 * USERS
 
@@ -125,7 +124,7 @@ def test_plain_locust_counts_what_a_healthy_server_counts(library, options, tmp_
         run = run_locust(write_script(service), tmp_path, *options, users=USERS, seconds=4)
     calls = service.calls()
     verdict = run.run.read_json("verdict.json")
-    assert verdict["verdict"] == "valid" or code_without_lag(verdict["exit_code"], verdict) == 0, run.log
+    assert verdict["verdict"] == "valid", run.log
     assert run.requests("seats.book") == calls["seats.book ok"] + calls["seats.book 409"]
     assert list(run.errors.values()) == [calls["seats.book 409"]]
     assert run.requests("login") == USERS

@@ -7,8 +7,8 @@ import ssl
 import pytest
 
 from tests.support.certificates import make_certificates
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 from tests.users.rpc.scripted_server import ScriptedServer
 from tests.users.rpc.test_custom_protocols import on_tcp, on_websocket
 
@@ -56,7 +56,7 @@ class Guest(swarmproof.JsonRpcUser):
 def first_finding(directory, script, host, exit_code):
     (directory / "guest.py").write_text(IMPORTS + script)
     done = swarmproof("run", "guest.py", "--host", host, "-u", "1", "-t", "3s", directory=directory, timeout_s=120)
-    assert_exit(done, directory, exit_code)
+    assert_exit(done, exit_code)
     return json.loads((directory / "runs/latest/verdict.json").read_text())["findings"][0]
 
 

@@ -28,8 +28,8 @@ from swarmproof.workloads.resources.routes import Routes
 from tests.commands.new.api import application
 from tests.commands.new.api.application import PREFIX, description, resource
 from tests.commands.new.elsewhere import DEADLINE_S, run
+from tests.support.console import assert_exit
 from tests.support.load_shapes import until_logged
-from tests.support.verdicts import assert_exit
 
 SECRET = "k9Qw7ZpX2mVb4TnR"
 LOGIN = f"Authorization: Bearer {SECRET}"
@@ -359,7 +359,7 @@ def test_the_plan_is_valid_and_removes_only_its_own_objects(app, tmp_path, monke
     new_api(app, tmp_path, headers=[LOGIN])
     monkeypatch.setenv("API_AUTHORIZATION", app.login)
     done = run_briefly(tmp_path, "-t", "3s", "--workers", workers)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     assert app.objects == {"/folders/0/": THEIRS}
     assert not any(SECRET.encode() in path.read_bytes() for path in tmp_path.rglob("*") if path.is_file())
 
@@ -384,7 +384,7 @@ def test_an_application_that_ignores_deletions_later_is_invalid(app, tmp_path) -
     app.intercept = ignore_deletions
     with (tmp_path / "locustfile.py").open("a") as script:
         script.write(until_logged(tmp_path / "ignored", "DELETE", 10, users=4))
-    assert_exit(run_briefly(tmp_path), tmp_path, 1)
+    assert_exit(run_briefly(tmp_path), 1)
 
 
 @pytest.mark.extended

@@ -12,7 +12,6 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import is_free
 from tests.load.fleet.joining.machines import KEY, WITHIN_S
 from tests.support.processes import wait_until
-from tests.support.verdicts import code_without_lag
 
 SERVER = """
 import http.server, os, sys
@@ -66,7 +65,7 @@ def finish(machines, master, path, *, code=0, workers=1):
     run = RunDirectory.open(machines.folder / "master/runs/latest")
     verdict, served = run.read_json("verdict.json"), (machines.folder / "master/served").read_text().split()
     (account,) = [check["evidence"]["workers"] for check in verdict["checks"] if check["name"] == "load"]
-    assert (code_without_lag(exit_code, verdict), len(account)) == (code, workers)
+    assert (exit_code, len(account)) == (code, workers)
     assert sum(worker["held"] for worker in account) == served.count(path) > 0
     return run
 
@@ -185,6 +184,5 @@ def test_a_built_in_scenario_runs_from_the_installation_of_the_worker(machines, 
     worker = machines.start("worker", f"swarmproof worker {machines.address}", key)
     command = f"swarmproof run envelope -u 2 -t 2s --rate 20 --expect-workers 1 --master-bind-port {machines.port}"
     code = machines.start("master", command, key).wait(WITHIN_S)
-    verdict = RunDirectory.open(machines.folder / "master/runs/latest").read_json("verdict.json")
-    assert (code_without_lag(code, verdict), worker.wait(WITHIN_S)) == (0, 0)
+    assert (code, worker.wait(WITHIN_S)) == (0, 0)
     assert "joins, but" not in worker.log()

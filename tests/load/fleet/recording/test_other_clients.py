@@ -21,9 +21,9 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.load.fleet.pages import SLOW_S, pages
 from tests.locustfiles.runs import run_locust
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ServerProcess
-from tests.support.verdicts import assert_exit
 
 SCENARIO = str(Path(__file__).with_name("stock_scenario.py"))
 
@@ -169,6 +169,6 @@ def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(c
             f'[load]\nlocustfile = "stock.py"\nhost = "{address}"\nusers = 2\nrun_time = "2s"\n'
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
-    assert_exit(done, tmp_path, 4 if code else 0)
+    assert_exit(done, 4 if code else 0)
     assert "responses passed their clients' checks" in done.stdout
     assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)

@@ -12,7 +12,6 @@ from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
 from tests.locustfiles.runs import LocustRun, run_locust
-from tests.support.verdicts import code_without_lag
 from tests.users.test_framed import LineServer
 
 S = 1_000_000_000
@@ -104,7 +103,7 @@ def test_the_master_reports_an_exception_of_a_worker_that_stops_slowly(tmp_path:
 @pytest.mark.extended
 def test_where_nothing_is_raised_nothing_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     verdict = judge(run(tmp_path, monkeypatch, "nowhere").run)
-    assert code_without_lag(verdict.exit_code, verdict.to_json()) == 0, verdict.to_json()
+    assert verdict.exit_code == 0, verdict.to_json()
     assert "user code" not in {check.name for check in verdict.checks}
 
 

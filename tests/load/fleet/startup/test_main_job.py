@@ -45,12 +45,12 @@ def locust(run: RunDirectory) -> Iterator[Locust]:
 
 
 def assert_valid(run: RunDirectory, *, kills: int, exit_code: int | None = None) -> None:
-    """A starved machine may leave the generator late or a kill without writes before it; nothing else."""
+    """A starved machine may leave a kill without writes before it; nothing else."""
     verdict = run.read_json(VERDICT_JSON)
     checks = {check["name"]: check["verdict"] for check in verdict["checks"]}
     assert {checks[name] for name in ("protocol", "durability", "linearizability")} == {"valid"}, verdict["summary"]
     assert not kills or checks["liveness"] == "valid", verdict["summary"]
-    is_starved = checks["generator"] == "unknown" or "too little load" in verdict["summary"]
+    is_starved = "too little load" in verdict["summary"]
     assert verdict["verdict"] == "valid" or is_starved, verdict["summary"]
     assert verdict["harness_problems"] == []
     assert exit_code in (None, verdict["exit_code"])

@@ -10,8 +10,8 @@ import pytest
 
 from swarmproof.load.fleet.startup.settings import BUILT_IN, USER_SCRIPT, Settings
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from tests.support.console import assert_exit
 from tests.support.processes import ROOT
-from tests.support.verdicts import assert_exit
 
 FOREIGN = {"LOCUST_TAGS": "nothing", "LOCUST_USERS": "7", "SWARMPROOF_RATE": "5", "LOCUST_USER_CLASSES": "Nobody"}
 LOCUST_CONF = "master = true\nusers = 3\nstop-timeout = 2\n"
@@ -43,7 +43,7 @@ def run(directory: Path, *arguments: str, **variables: str) -> tuple[str, dict[s
         timeout=90,
         check=False,
     )
-    assert_exit(done, directory, 0)
+    assert_exit(done, 0)
     facts: dict[str, Any] = RunDirectory.open(directory / "runs" / "latest").read_json(RUN_JSON)
     return done.stdout, facts
 

@@ -13,7 +13,6 @@ import psutil
 import pytest
 import requests
 
-from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
@@ -21,7 +20,6 @@ from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.end_to_end.test_conclusions import started
 from tests.load.fleet.web.guarded_ui import listens
 from tests.support.processes import wait_until
-from tests.support.verdicts import code_of_run
 
 SCENARIO = str(Path(__file__).with_name("session_scenario.py"))
 LOCUST = (sys.executable, "-m", "locust", "-f", SCENARIO)
@@ -56,9 +54,7 @@ class Session:
             assert now["verdict"] != "not judged"
             return str(now["verdict"]) if now["final"] else ""
 
-        shown = wait_until(final, "the verdict", WITHIN_S, poll_s=0.1)
-        was_only_late = shown == "unknown" and code_of_run(EXIT_UNKNOWN, self.folder / "runs/latest") == EXIT_VALID
-        return "valid" if was_only_late else shown
+        return wait_until(final, "the verdict", WITHIN_S, poll_s=0.1)
 
     def exit_code(self) -> int:
         self.process.send_signal(signal.SIGINT)

@@ -20,8 +20,8 @@ from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.schema import load_plan
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests
 from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE
+from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
-from tests.support.verdicts import assert_exit
 from tests.systems.kubernetes.cluster import CONTEXT
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload, write_kubeconfig
 from tests.systems.kubernetes.target_runs import write_plan
@@ -223,7 +223,7 @@ def test_the_generated_plan_of_a_chart_runs_unedited_and_keeps_its_secret(python
     write({"shop/Chart.yaml": CHART, "shop/templates/a.yaml": listed(*objects), "test.yaml": {"word": PASSWORD}})
     assert swarmproof("new", "plan", "--values=test.yaml", f"--context={CONTEXT}", directory=tmp_path).returncode == 0
     done = swarmproof("run", "plan.toml", directory=tmp_path, timeout_s=250)
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     log = Path("runs/latest/nodes/web1/log").read_text()
     assert "said *** in swarmproof-" in log
     assert FRESH_NAMESPACE not in log

@@ -14,9 +14,9 @@ from swarmproof.records.run.service_kinds import FAILED_RELAY
 from swarmproof.systems.kubernetes import addresses
 from swarmproof.systems.kubernetes.definition import Definition
 from swarmproof.systems.kubernetes.relay import manifest
+from tests.support.console import assert_exit
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
-from tests.support.verdicts import assert_exit
 from tests.systems.kubernetes.cluster import SLOWLY, apply, kubectl, new_namespace, objects, restricted_kubeconfig
 from tests.systems.kubernetes.images import BUSYBOX
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload
@@ -86,7 +86,7 @@ def test_the_load_is_balanced_and_counted_with_only_the_roles(shop: str, tmp_pat
     script = BROWSING.replace("0.2", "0.03")
     write_plan(tmp_path, target=f'namespace = "{shop}"\nkubeconfig = "{config}"', script=script)
     done = run(tmp_path, "--workers=2")
-    assert_exit(done, tmp_path, 0)
+    assert_exit(done, 0)
     counts, targets = requests_by_pod(shop, "/"), checks_of(tmp_path)["targets"]
     assert min(counts) > sum(counts) / 10
     assert abs(sum(counts) - targets["examined"]["operations"]) <= 2  # in flight at the end
