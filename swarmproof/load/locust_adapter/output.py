@@ -1,13 +1,20 @@
 """Filters for what Locust shows: failures, exceptions and the values in its start form."""
 
-from collections.abc import Callable
-from typing import Any
+import contextlib
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from itertools import islice
+from typing import Any, Final
 
 from locust.runners import Runner
 from locust.stats import StatsError
 
-from swarmproof.core.yielding import give_way
+from swarmproof.core.yielding import give_way, yielding_to
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
+
+#: Locust's page shows so many failures.
+_SHOWN_ERRORS: Final = 500
+_cleaned: Final = ContextVar[dict[str, str] | None]("cleaned", default=None)
 
 
 def filter_errors(clean: Callable[[str], str]) -> None:
@@ -16,7 +23,10 @@ def filter_errors(clean: Callable[[str], str]) -> None:
     def cleaning(parse_error: Function) -> Function:
         def parse_and_clean(error: object) -> str:
             give_way()  # a report cleans every message
-            return clean(parse_error(error))
+            text = parse_error(error)
+            if (cleaned := _cleaned.get()) is None:
+                return clean(text)
+            return cleaned.get(text) or cleaned.setdefault(text, clean(text))
 
         return parse_and_clean
 
@@ -30,6 +40,19 @@ def filter_errors(clean: Callable[[str], str]) -> None:
     @around(Runner, "log_exception")
     def log_clean(log_exception: Function, self: Runner, node_id: str, msg: str, formatted_tb: str) -> None:
         log_exception(self, node_id, clean(msg), clean(formatted_tb))
+
+
+@contextlib.contextmanager
+def errors_cleaned_first(runner: Any) -> Iterator[None]:
+    """The context for Locust's view of the statistics, which passes over the live failures and so must not give way."""
+    token = _cleaned.set({})
+    try:
+        for error in list(islice(runner.errors.values(), _SHOWN_ERRORS)):
+            error.serialize()
+        with yielding_to(lambda: None):
+            yield
+    finally:
+        _cleaned.reset(token)
 
 
 def edit_template_arguments(web_ui: Any, edit: Callable[[dict[str, Any]], None]) -> None:

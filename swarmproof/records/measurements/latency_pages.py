@@ -29,7 +29,8 @@ _ROW_BYTES: Final = 700
 #: What one process recorded of one operation in one second: [ok, failed, unknown, cancelled], response, service,
 #: and its bursts if it has any.
 Row = tuple[Sequence[int], Packed, Packed, *tuple[bytes, ...]]
-_Rows = dict[int, list[Row]]
+#: Tuples, because the garbage collector stops visiting them. Its passes over a long run's rows block the users.
+_Rows = dict[int, tuple[Row, ...]]
 
 
 def histogram_of(rows: Iterable[Row], kind: str) -> Histogram:
@@ -75,7 +76,7 @@ class _Page:
         self.filled = 0  # a bit for each second with rows
         self.size_bytes = self.unwritten_bytes = 0
         self.unwritten: _Rows = {}
-        self.extents: list[tuple[int, int]] = []  # length and offset in the file
+        self.extents: tuple[tuple[int, int], ...] = ()  # length and offset in the file
 
 
 class Pages:
@@ -101,7 +102,7 @@ class Pages:
             + sum(len(part) for part in row[3:] if isinstance(part, bytes))
         )
         page.filled |= 1 << place
-        page.unwritten.setdefault(second, []).append(row)
+        page.unwritten[second] = (*page.unwritten.get(second, ()), row)
         page.size_bytes += size_bytes
         page.unwritten_bytes += size_bytes
         self._unwritten[page] = None
@@ -155,7 +156,7 @@ class Pages:
         done = 0
         while done < len(data):
             done += write_at(self._file.fileno(), data[done:], self._file_bytes + done)
-        page.extents.append((done, self._file_bytes))
+        page.extents += ((done, self._file_bytes),)
         self._file_bytes += done
         self._unwritten_bytes -= page.unwritten_bytes
         page.unwritten, page.unwritten_bytes = {}, 0
@@ -167,11 +168,11 @@ class Pages:
         if page in self._cached:
             self._cached.move_to_end(page)
             return self._cached[page]
-        found = {second: list(rows) for second, rows in page.unwritten.items()}
+        found = dict(page.unwritten)
         for extent in page.extents:
             data = read_at(self._file.fileno(), *extent)
             for second, rows in msgpack.unpackb(data, use_list=False, strict_map_key=False).items():
-                found.setdefault(second, []).extend(rows)
+                found[second] = found.get(second, ()) + rows
         self._cached[page] = found
         self._cached_bytes += page.size_bytes
         while self._cached_bytes > BUDGET_BYTES:

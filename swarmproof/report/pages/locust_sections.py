@@ -2,6 +2,7 @@
 
 import contextlib
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
@@ -26,7 +27,7 @@ def locust_sections(store: LatencyStore, run: RunDirectory | None, theme: str) -
         "locust.html",
         theme=theme,
         columns=COLUMNS,
-        latencies=latency_tables(store),
+        latencies={title: interruptible(rows) for title, rows in latency_tables(store).items()},
         metrics=metric_table(metrics),
         faults=faults,
         verdict=verdict,

@@ -69,7 +69,7 @@ def failures_from(
         for one in user_errors
         if one.count is not None
     )
-    return folded([*_with_replies(errors, [error.error for error in errors], examples), *raised])
+    return folded([*_with_replies(errors, [error.error for error in interruptible(errors)], examples), *raised])
 
 
 def _with_replies(

@@ -66,8 +66,10 @@ OPTIONAL = {
     "locust.contrib.fasthttp.FastResponse.iter_events",
     "requests.models.Response.iter_events",
 }
-#: Wrapped only for workers in pods, for --fast-requests, and when swarmproof starts Locust. httpx would add three.
+#: Wrapped only for workers in pods, --fast-requests or the web UI, or when we start Locust. httpx would add three.
 SOMETIMES = {
+    "locust.argument_parser": "ui_extra_args_dict",
+    "locust.html": "JinjaEnvironment",
     "os": "access lstat stat",
     "pdb": "set_trace",
     "requests.sessions.Session": "request",
@@ -84,7 +86,7 @@ WRAPPED |= (
 SCRIPT = """
 import __main__, colorsys, functools, locust, swarmproof
 from swarmproof import Ledger, Resource, invariant
-from swarmproof.load.locust_adapter import parsers, startup, task_walk
+from swarmproof.load.locust_adapter import default_options, html_report, parsers, startup, task_walk
 from swarmproof.load.locust_adapter.fast_requests import switch
 from swarmproof.load.locust_adapter.runtime import debugger, path_watch
 
@@ -100,6 +102,8 @@ class Customer(locust.User):
     def order(self):
         with swarmproof.group("order"), orders.write():
             pass
+        default_options.reuse_form_options(bool)
+        html_report.compile_report_once()
         path_watch.watch_paths(lambda _: False, print)
         parsers.intercept_parsing(print, print, print)
         task_walk.walk_task_sets()

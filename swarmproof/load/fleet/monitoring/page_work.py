@@ -5,6 +5,7 @@ background, so that a page still gets an answer after hours of load.
 """
 
 import contextlib
+import gc
 import logging
 import time
 from collections.abc import Callable, Hashable, Iterator
@@ -29,6 +30,8 @@ _SHARE: Final = 0.25
 _REPEAT_SHARE: Final = 0.02
 #: How long a request waits for background results. The live page gives up after 8 s.
 PATIENCE_S: Final = 2.0
+#: The collector's last threshold during background work, instead of 10. It still bounds the users' garbage.
+_FULL_COLLECTION_EVERY: Final = 500
 
 _answer_by_s: Final = ContextVar[float | None]("answer_by_s", default=None)
 
@@ -103,10 +106,32 @@ class BackgroundResults:
         gevent.killall([result.job for result in self._results.values() if result.job], block=False)
 
 
+class _FewerCollections:
+    """Reading a long run would cause dozens of full garbage collections, which cannot be sliced and free none of it."""
+
+    def __init__(self) -> None:
+        self._jobs = 0
+        self._usual = gc.get_threshold()
+
+    def __enter__(self) -> None:
+        if not self._jobs:
+            young, middle, old = self._usual = gc.get_threshold()
+            gc.set_threshold(young, middle, max(old, _FULL_COLLECTION_EVERY))
+        self._jobs += 1
+
+    def __exit__(self, *_: object) -> None:
+        self._jobs -= 1
+        if not self._jobs:
+            gc.set_threshold(*self._usual)
+
+
+_fewer_collections: Final = _FewerCollections()
+
+
 def _renew(result: _Result, compute: Callable[[], object]) -> None:
     slices = Slices()
     try:
-        with yielding_to(slices.pause_if_due):
+        with _fewer_collections, yielding_to(slices.pause_if_due):
             result.value = compute()
     except Exception:  # an error that ends a greenlet would count against the test
         logger.exception("internal error in the web UI")

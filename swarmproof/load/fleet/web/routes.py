@@ -26,8 +26,9 @@ from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.default_options import reuse_form_options
+from swarmproof.load.locust_adapter.html_report import compile_report_once
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.locust_adapter.output import edit_template_arguments
+from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.periods import parse_duration_s
@@ -75,6 +76,7 @@ _BAR: Final = (
 )
 _FORM: Final = '<script src="./swarmproof/asset/page.form.js"></script>'
 
+_STATISTICS: Final = "locust.request_stats"
 #: Locust's views that can be interrupted, because they pass over copies of its tables.
 _REPORTS: Final = ("locust.stats_report", "locust.request_stats_csv", "locust.failures_stats_csv")
 
@@ -108,7 +110,7 @@ def attach(environment: Any, live: Live) -> None:
         login.install(web_ui, blueprint, base)
     web_ui.app.register_blueprint(blueprint)
 
-    _prepare_for_load(web_ui.app)
+    _prepare_for_load(web_ui.app, environment.runner)
     reuse_form_options(lambda: live.is_starting or live.is_loading)
     edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
     SwarmGate(environment, live, StartForm(web_ui)).install()
@@ -124,7 +126,7 @@ def attach(environment: Any, live: Live) -> None:
 
     @web_ui.app.after_request  # type: ignore[untyped-decorator]
     def extend(response: Response) -> Response:
-        if request.endpoint == "locust.request_stats" and response.is_json:
+        if request.endpoint == _STATISTICS and response.is_json:
             return _with_tabs(response, live)
         if request.endpoint == "locust.index" and response.status_code == 200:
             form = _FORM if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""  # a custom UI keeps its form
@@ -133,14 +135,18 @@ def attach(environment: Any, live: Live) -> None:
         return response
 
 
-def _prepare_for_load(app: Any) -> None:
+def _prepare_for_load(app: Any, runner: Any) -> None:
     """Do now what the first requests would do, and let our parts of Locust's reports run in slices."""
     form_actions()
     import_module("swarmproof.report.pages.locust_sections")
-    TEMPLATES.get_template("locust.html")
+    for name in ("locust.html", "macros.html"):
+        TEMPLATES.get_template(name)
+    compile_report_once()
     app.json.compact = True  # Locust's debug mode would indent, for which Python has no fast encoder
-    for endpoint in _REPORTS:
-        app.view_functions[endpoint] = in_slices()(app.view_functions[endpoint])
+    views = app.view_functions
+    views[_STATISTICS] = errors_cleaned_first(runner)(views[_STATISTICS])
+    for endpoint in (*_REPORTS, _STATISTICS):
+        views[endpoint] = in_slices()(views[endpoint])
 
 
 @in_slices()
@@ -175,7 +181,11 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
 
     @route("/swarmproof/live")
     def live_data() -> Response:
-        return _fresh(jsonify(view(live, time.monotonic_ns())))
+        before = _stage(live)
+        shown = view(live, time.monotonic_ns())
+        if _stage(live) != before:  # the test went on between the slices
+            shown = view(live, time.monotonic_ns())
+        return _fresh(jsonify(shown))
 
     @route("/swarmproof/form")
     def form() -> Response:
@@ -232,6 +242,10 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
         return _fresh(jsonify({"said": carry_out(live, body)}))
 
     return blueprint
+
+
+def _stage(live: Live) -> object:
+    return live.run, live.is_loading, live.is_judging, bool(live.verdict())
 
 
 def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
