@@ -5,6 +5,7 @@ an unnamed temporary file, which the system removes however the process ends. A 
 """
 
 import logging
+import struct
 import tempfile
 import weakref
 from collections import OrderedDict
@@ -25,6 +26,10 @@ PAGE_S: Final = 32
 BUDGET_BYTES: Final = 24_000_000
 #: What Python's objects add to the buckets of a row.
 _ROW_BYTES: Final = 700
+#: Besides two for each operation. Rare names would fill the budget with 30,000 pages for the collector to visit.
+_CACHED_PAGES: Final = 2_000
+#: The length and offset of rows in the file, and their size in memory.
+_EXTENT: Final = struct.Struct("3Q")
 
 #: What one process recorded of one operation in one second: [ok, failed, unknown, cancelled], response, service,
 #: and its bursts if it has any.
@@ -69,47 +74,48 @@ class Total:
         return {RESPONSE: self._response.histogram(), SERVICE: self._service.histogram()}[kind]
 
 
-class _Page:
-    __slots__ = ("extents", "filled", "size_bytes", "unwritten", "unwritten_bytes")
+class _Index:
+    """The pages of one operation by number. The garbage collector skips dicts that hold only numbers and bytes."""
+
+    __slots__ = ("extents", "filled", "unwritten")
 
     def __init__(self) -> None:
-        self.filled = 0  # a bit for each second with rows
-        self.size_bytes = self.unwritten_bytes = 0
-        self.unwritten: _Rows = {}
-        self.extents: tuple[tuple[int, int], ...] = ()  # length and offset in the file
+        self.filled: dict[int, int] = {}  # a bit for each second with rows
+        self.extents: dict[int, bytes] = {}  # one `_EXTENT` for each write
+        self.unwritten: dict[int, _Rows] = {}
 
 
 class Pages:
     """Rows by operation and second, added in any order."""
 
     def __init__(self) -> None:
-        self._pages: dict[str, dict[int, _Page]] = {}
-        self._unwritten: OrderedDict[_Page, None] = OrderedDict()
-        self._cached: OrderedDict[_Page, _Rows] = OrderedDict()
+        self._indexes: dict[str, _Index] = {}
+        # By operation and page number, the oldest first. The numbers are sizes in memory.
+        self._unwritten: OrderedDict[tuple[str, int], int] = OrderedDict()
+        self._cached: OrderedDict[tuple[str, int], tuple[_Rows, int]] = OrderedDict()
         self._unwritten_bytes = self._cached_bytes = self._file_bytes = 0
         self._file: IO[bytes] | None = None
         self._can_write = True
 
     def add(self, operation: str, second: int, row: Row) -> None:
-        pages = self._pages.setdefault(operation, {})
+        index = self._indexes.get(operation) or self._indexes.setdefault(operation, _Index())
         number, place = divmod(second, PAGE_S)
-        page = pages.get(number) or pages.setdefault(number, _Page())
-        if self._cached.pop(page, None) is not None:
-            self._cached_bytes -= page.size_bytes
+        page = operation, number
+        if cached := self._cached.pop(page, None):
+            self._cached_bytes -= cached[1]
         size_bytes = (
             _ROW_BYTES
             + 3 * (len(row[1][0]) + len(row[2][0]))
             + sum(len(part) for part in row[3:] if isinstance(part, bytes))
         )
-        page.filled |= 1 << place
-        page.unwritten[second] = (*page.unwritten.get(second, ()), row)
-        page.size_bytes += size_bytes
-        page.unwritten_bytes += size_bytes
-        self._unwritten[page] = None
+        index.filled[number] = index.filled.get(number, 0) | 1 << place
+        rows = index.unwritten.setdefault(number, {})
+        rows[second] = (*rows.get(second, ()), row)
+        self._unwritten[page] = self._unwritten.get(page, 0) + size_bytes
         self._unwritten_bytes += size_bytes
         while self._unwritten_bytes > BUDGET_BYTES and self._can_write:
             try:
-                self._write(next(iter(self._unwritten)))
+                self._write(*next(iter(self._unwritten)))
             except OSError as error:
                 logger.warning("latencies stay in memory: cannot write a temporary file (%s)", error)
                 self._can_write = False
@@ -117,9 +123,9 @@ class Pages:
     def seconds(self, operations: Sequence[str]) -> list[int]:
         """Those with rows, in order."""
         filled: dict[int, int] = {}
-        for operation in interruptible(operations):
-            for number, page in self._pages.get(operation, {}).items():
-                filled[number] = filled.get(number, 0) | page.filled
+        for _, pages in interruptible(self._filled(operations)):
+            for number, bits in pages.items():
+                filled[number] = filled.get(number, 0) | bits
         return [
             number * PAGE_S + place
             for number, bits in interruptible(sorted(filled.items()))
@@ -131,50 +137,58 @@ class Pages:
         self, operations: Sequence[str], start_s: int | None, end_s: int | None
     ) -> Iterator[tuple[int, list[Row]]]:
         """The rows of each second with ``start_s <= second < end_s`` that has any, in order."""
-        chosen = [self._pages[operation] for operation in operations if operation in self._pages]
+        chosen = self._filled(operations)
+        filled = [pages for _, pages in chosen]
         numbers: Sequence[int]
-        if start_s is not None and end_s is not None and (end_s - start_s) // PAGE_S < sum(map(len, chosen)):
+        if start_s is not None and end_s is not None and (end_s - start_s) // PAGE_S < sum(map(len, filled)):
             numbers = range(start_s // PAGE_S, end_s // PAGE_S + 1)
         else:
-            numbers = sorted(set().union(*chosen))
+            numbers = sorted(set().union(*filled))
         for number in numbers:
             first, stop = number * PAGE_S, (number + 1) * PAGE_S
             seconds = range(
                 first if start_s is None else max(first, start_s), stop if end_s is None else min(stop, end_s)
             )
             if seconds:
-                found = [self._read(pages[number]) for pages in interruptible(chosen) if number in pages]
+                found = [self._read(name, number) for name, pages in interruptible(chosen) if number in pages]
                 for second in interruptible(seconds):
                     if rows := [row for page in found for row in page.get(second, ())]:
                         yield second, rows
 
-    def _write(self, page: _Page) -> None:
+    def _filled(self, operations: Sequence[str]) -> list[tuple[str, dict[int, int]]]:
+        return [(name, self._indexes[name].filled) for name in operations if name in self._indexes]
+
+    def _write(self, operation: str, number: int) -> None:
         if self._file is None:
             self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
             weakref.finalize(self, self._file.close)
-        data = msgpack.packb(page.unwritten)
+        index = self._indexes[operation]
+        data = msgpack.packb(index.unwritten[number])
         done = 0
         while done < len(data):
             done += write_at(self._file.fileno(), data[done:], self._file_bytes + done)
-        page.extents += ((done, self._file_bytes),)
+        size_bytes = self._unwritten.pop((operation, number))
+        index.extents[number] = index.extents.get(number, b"") + _EXTENT.pack(done, self._file_bytes, size_bytes)
         self._file_bytes += done
-        self._unwritten_bytes -= page.unwritten_bytes
-        page.unwritten, page.unwritten_bytes = {}, 0
-        del self._unwritten[page]
+        self._unwritten_bytes -= size_bytes
+        del index.unwritten[number]
 
-    def _read(self, page: _Page) -> _Rows:
-        if self._file is None or not page.extents:
-            return page.unwritten
+    def _read(self, operation: str, number: int) -> _Rows:
+        index, page = self._indexes[operation], (operation, number)
+        if self._file is None or number not in index.extents:
+            return index.unwritten[number]
         if page in self._cached:
             self._cached.move_to_end(page)
-            return self._cached[page]
-        found = dict(page.unwritten)
-        for extent in page.extents:
-            data = read_at(self._file.fileno(), *extent)
+            return self._cached[page][0]
+        found, size_bytes = dict(index.unwritten.get(number, {})), self._unwritten.get(page, 0)
+        for length, offset, extent_bytes in _EXTENT.iter_unpack(index.extents[number]):
+            data = read_at(self._file.fileno(), length, offset)
+            size_bytes += extent_bytes
             for second, rows in msgpack.unpackb(data, use_list=False, strict_map_key=False).items():
                 found[second] = found.get(second, ()) + rows
-        self._cached[page] = found
-        self._cached_bytes += page.size_bytes
-        while self._cached_bytes > BUDGET_BYTES:
-            self._cached_bytes -= self._cached.popitem(last=False)[0].size_bytes
+        self._cached[page] = found, size_bytes
+        self._cached_bytes += size_bytes
+        while self._cached_bytes > BUDGET_BYTES or len(self._cached) > _CACHED_PAGES + 2 * len(self._indexes):
+            _, (_, size_bytes) = self._cached.popitem(last=False)
+            self._cached_bytes -= size_bytes
         return found
