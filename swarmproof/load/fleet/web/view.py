@@ -49,7 +49,7 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         "total": _total(live),
         "rate": round(live.rate(now_ns), 1),
         "offered": f"{load.rate} {load.rate_counts}/s" if (load := live.info().load).rate else "",
-        "failures": failure_rows(live.failures()),
+        "failures": _failures(live, now_ns),
         "examples_bytes": live.examples_bytes(),
         "series": _series(live, until_s),
         "faults": _faults(live, until_s, stalls),
@@ -98,6 +98,12 @@ def view(live: Live, now_ns: int) -> dict[str, Any]:
         },
         "report": bool(live.run and live.run.file(REPORT_HTML).exists() and now.is_final),
     }
+
+
+def _failures(live: Live, now_ns: int) -> list[tuple[int, str, str]] | None:
+    """Return None until they have been counted. Thousands of long messages take seconds to redact."""
+    key = "failures", live.is_loading, live.is_judging  # the verdict must not appear beside an earlier count
+    return live.charts.background.get(key, now_ns, lambda: failure_rows(live.failures()))
 
 
 def _leader(found: tuple[str, int] | None) -> dict[str, Any] | None:
