@@ -66,8 +66,10 @@ OPTIONAL = {
     "locust.contrib.fasthttp.FastResponse.iter_events",
     "requests.models.Response.iter_events",
 }
-#: Wrapped only for workers in pods, --fast-requests or the web UI, or when we start Locust. httpx would add three.
+#: Wrapped only in fleets and pods, --fast-requests or the web UI, or when we start Locust. httpx would add three.
 SOMETIMES = {
+    "locust.runners.MasterRunner": "rebalancing_enabled",
+    "locust.runners.WorkerRunner": "start_worker",
     "locust.argument_parser": "ui_extra_args_dict",
     "locust.html": "JinjaEnvironment",
     "os": "access lstat stat",
@@ -88,6 +90,7 @@ import __main__, colorsys, functools, locust, swarmproof
 from swarmproof import Ledger, Resource, invariant
 from swarmproof.load.locust_adapter import default_options, html_report, parsers, startup, task_walk
 from swarmproof.load.locust_adapter.fast_requests import switch
+from swarmproof.load.locust_adapter.membership import dispatch
 from swarmproof.load.locust_adapter.runtime import debugger, path_watch
 
 orders = Ledger("orders", read=lambda client: [])
@@ -108,6 +111,8 @@ class Customer(locust.User):
         parsers.intercept_parsing(print, print, print)
         task_walk.walk_task_sets()
         switch.turn_on(print)
+        dispatch.Dispatch(self.environment.runner, print)
+        dispatch.around_spawn_jobs(None, print)
         debugger.debug_on(None, print)
         startup.load_without_working_directory()
         startup.wrap_logging_setup(print)
