@@ -21,7 +21,7 @@ HOST_NAME: Final = b"replay-0000"
 MASTER_FOLDER: Final = b"master-side"
 _ELSEWHERE: Final = b"not-mounted"
 #: The intervals over which the copies of a message are spread.
-_SPREAD_S: Final = {"heartbeat": 1.0, "stats": 3.0}
+SPREAD_S: Final = {"heartbeat": 1.0, "stats": 3.0}
 _CLOCK: Final = "swarmproof_clock"
 _MAX_SOCKETS: Final = 10_000
 _IDLE_S: Final = 0.05
@@ -82,7 +82,7 @@ class Replay:
             self._processes[identity] = data["process"]
         if identity not in self._copies:
             self._copies[identity] = [self._connect(identity, number) for number in range(self._copies_each)]
-        now_s, spread_s = time.monotonic(), 0.0 if self.ended_s else _SPREAD_S.get(kind, 0.0)
+        now_s, spread_s = time.monotonic(), 0.0 if self.ended_s else SPREAD_S.get(kind, 0.0)
         if kind == "stats" and not data["user_count"]:  # delayed, it would withdraw the users that have started since
             spread_s = 0.0
         for copy in self._copies[identity]:

@@ -11,7 +11,7 @@ from tests.support.processes import wait_until
 
 
 def test_the_last_report_does_not_overtake_a_delayed_one(monkeypatch):
-    monkeypatch.setitem(replayed_workers._SPREAD_S, "stats", 0.4)
+    monkeypatch.setitem(replayed_workers.SPREAD_S, "stats", 0.4)
     with zmq.Context() as context, context.socket(zmq.ROUTER) as master, context.socket(zmq.DEALER) as worker:
         received = {}
 
