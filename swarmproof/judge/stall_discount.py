@@ -50,9 +50,12 @@ class StallDiscount:
         #: By second, the most that its requests can have been delayed.
         self.delays_s = self._delays_s(store, stalls, every.max_us / US_PER_S)
         others = merge([ended_in(*part) for stretch in stretches for part in self._undisturbed(*stretch)])
-        # With more requests than the stalls can have met, the quickest one met none.
-        has_unmet = every.total > len(stalls) * max(store.evidence.activity[USERS_STARTED].total(), 1)
-        self.floor_us = int(others.percentile_us(50)) if others.total else every.min_us if has_unmet else 0
+        self.floor_us = int(others.percentile_us(50))
+        if every.total and not others.total:
+            # If the run has more requests than the stalls can have met, its quickest one met none.
+            so_far = ended_in(int(store.span().begin_s), max(stop for _, stop in stretches))
+            if so_far.total > len(stalls) * max(store.evidence.activity[USERS_STARTED].total(), 1):
+                self.floor_us = so_far.min_us
 
     def times(self, first: int, stop: int) -> Histogram:
         """Return the estimated times of these seconds."""

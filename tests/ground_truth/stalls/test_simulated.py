@@ -101,6 +101,8 @@ def test_the_backlog_of_a_stall_is_not_held_against_the_server():
         world.recorder.record("GET /", world.ns(due_s), world.ns(world.awake_s(due_s)), world.ns(free_s))
     case = world.case("p95<100ms", "p50<100ms", "rate over 2s<55")
     assert (held(case), result_of(checked(case))) == ([None, True, None], CLEAN)
+    watch = Watch({"thresholds": {"p95 over 1s": "< 100ms abort"}})
+    assert not any(watch.missed(case.latency, world.ns(at_s), world.ns(0), has_workers=False) for at_s in range(9, 20))
     assert figure_without_stalls(case.latency, "p95", None, 0.7) == pytest.approx(0.016, abs=0.002)
 
 

@@ -1,6 +1,7 @@
 """Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
 
 import math
+import time
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
@@ -16,6 +17,9 @@ LEAST_S: Final = 5
 
 #: Locust's workers report every three seconds.
 WORKERS_LAG_S: Final = 4
+
+#: A limit that a stall excuses can stay missed for hours. Checking that again may take this share of the users' time.
+_STALL_CHECK_SHARE: Final = 0.02
 
 
 class Level(NamedTuple):
@@ -36,6 +40,7 @@ class Watch:
         #: The lowest level at which each limit has been met.
         self._met_at: dict[Limit, float] = {}
         self._checked: set[Limit] = set()
+        self._skipped_until_ns: dict[Limit, float] = {}
 
     def note_level(self, level: Level | None, now_ns: int) -> None:
         """Note the current load, once a second; None during a ramp. Without any call, the load counts as constant."""
@@ -48,7 +53,7 @@ class Watch:
         end_s = now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
         for limit in self.limits:
             window_s = limit.window_s or LEAST_S
-            if end_s - first_s < window_s:
+            if end_s - first_s < window_s or now_ns < self._skipped_until_ns.get(limit, 0):
                 continue
             needs_load = limit.metric in ("rate", *TOTALS) and not limit.is_upper
             if needs_load and is_only_of_listeners(store, limit.operation):
@@ -61,8 +66,12 @@ class Watch:
                 start_s = min(start_s, *named.seconds())  # `test_start` came before the load
             self._checked.add(limit)
             measured = measure(named, limit, [(start_s, end_s)])
-            if measured is not None and not limit.holds(measured) and not is_excused(store, limit, [(start_s, end_s)]):
+            if measured is None or limit.holds(measured):
+                continue
+            began_ns = time.thread_time_ns()
+            if not is_excused(named, limit, [(start_s, end_s)]):
                 return limit.show(measured, store)
+            self._skipped_until_ns[limit] = now_ns + (time.thread_time_ns() - began_ns) / _STALL_CHECK_SHARE
         return ""
 
     def _is_missed_at_level(self, store: LatencyStore, limit: Limit, first_s: int, end_s: int) -> bool:
