@@ -1,0 +1,37 @@
+"""Every Ctrl-C reaches Locust's main greenlet, also a second one during the shutdown."""
+
+import subprocess
+import sys
+
+import pytest
+
+SCRIPT = """
+import os, signal, gevent, locust
+from swarmproof import FastHttpUser
+
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
+
+def interrupt():
+    os.kill(os.getpid(), signal.SIGINT)
+    print("the greenlet went on")
+
+class Interrupter(locust.User):
+    wait_time = locust.constant(60)
+    tasks = [lambda _: interrupt()]
+
+@locust.events.quitting.add_listener
+def interrupt_again(**_):
+    try:
+        gevent.spawn(interrupt)
+        gevent.sleep(30)
+    except KeyboardInterrupt:
+        print("the shutdown was interrupted")
+"""
+
+
+@pytest.mark.further
+def test_an_interrupt_ends_no_other_greenlet(tmp_path):
+    (tmp_path / "locustfile.py").write_text(SCRIPT)
+    command = [sys.executable, "-m", "locust", "--headless", "-t", "60s"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=True)
+    assert done.stdout.splitlines() == ["the greenlet went on"] * 2 + ["the shutdown was interrupted"], done.stderr
