@@ -21,6 +21,10 @@ FEATURES = {
         "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[healthy-0]",
         "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[lossy-0]",
     ),
+    "limits on listeners' requests": (
+        "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-0-/fine]",
+        "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-1-/broken]",
+    ),
     # Users
     "--fast-requests": both("end_to_end/test_fast_requests.py::test_a_healthy_and_a_lossy_ledger_match_the_server"),
     "EnvelopeUser, the engine": (

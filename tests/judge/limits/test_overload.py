@@ -2,6 +2,7 @@
 
 import pytest
 
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.measurements.latency import FAILED
@@ -52,3 +53,8 @@ def refused_from_the_start(until_s):
 def test_a_breaker_that_opens_at_once_and_stays_open_is_no_pass():
     found, next_step = answer(refused_from_the_start(25))
     assert (found, "--breaker-reset" in next_step) == (UNKNOWN, True)
+
+
+@pytest.mark.parametrize(("until_s", "limit", "is_met"), [(25, "< 20s", False), (3, "< 2s", False), (3, "< 12s", True)])
+def test_the_time_behind_an_open_breaker_counts_for_the_recovery(until_s, limit, is_met):
+    assert thresholds.evaluate(refused_from_the_start(until_s).case(), "recovery", limit)[1] is is_met

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
@@ -91,7 +92,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             text = "hung in requests sent before the new pods were ready, and did not try those in time"
             return Message(text, f"give the requests {timeout}")
         if cause.omission in (Omission.CALLS, Omission.PACE):
-            return cause.omission.value.with_prefix("is not known to have recovered: ")
+            reason: Message = cause.omission.value
+            return reason.with_prefix("showed no recovery in time: ")
         text = f"did not recover in time, but {cause.omission.value.text}"
         return Message(text, "let the script connect and log in again after a lost connection", details=text)
     if outage.has_stall_at_deadline:
@@ -380,6 +382,9 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
     if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
         yield period_s, Message(describe_unconfirmed(period_s))
+    for begin_s, end_s in refusing_periods(case.outages.requests.latency):
+        if not any(impact.outages and impact.first <= begin_s <= impact.deadline_s for impact in case.impacts):
+            yield end_s - begin_s + 2, Omission.CALLS.value  # it may fill most of the seconds on either side
     for name in names_with_ages(case.outages.requests.latency):
         text = f"{name} has response times that began before the load, which can hide a hang"
         yield math.inf, Message(text, "record the age of a message with a Metric, and not as a response time")

@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.message import Message, see_failures
+from swarmproof.core.message import LOWER_LOAD, Message, see_failures
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits
@@ -161,7 +161,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
         is_of_failures = limit.metric in limits.RATIOS and limit.is_upper and measured > 0 and not samples.info
-        step = see_failures(measured, has_faults=bool(case.faults)) if is_of_failures else ""
+        step = _step_for_failures(case, samples, measured) if is_of_failures else ""
         return Result(measured, False, Message(text, step or limit.explain_direction(measured), details=text))
     if (blocked_s := _unreported_wait_s(case, samples)) > measured and not limit.holds(blocked_s):
         return Result(
@@ -170,6 +170,16 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     if why := names.why_merged(name) or why_unproven(case, samples):
         return Result.unknown(limit, why, measured)
     return Result(measured, True, Message(text), why_weak(samples, whole), outnumbered_waits(case, samples))
+
+
+def _step_for_failures(case: "Case", samples: Samples, share: float) -> str:
+    from swarmproof.judge.outages.reconnects import is_overloaded  # Locust does not need it
+
+    if case.latency and names.is_only_of_listeners(case.latency, samples.request):
+        return f"see in the server's log why {samples.request} failed in test_start or test_stop"
+    if is_overloaded(samples.store, [samples.request] if samples.request else samples.store.operations()):
+        return LOWER_LOAD
+    return see_failures(share, has_faults=bool(case.faults))
 
 
 def _unreported_wait_s(case: "Case", samples: Samples) -> float:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners
 from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
@@ -143,7 +144,7 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
 
 def _measured(live: Live, limit: Limit) -> float | None:
     """Return the limit's figure so far, for the newest window; None if it is known only at the end, or undecided."""
-    if limit.metric in (RECOVERY, MEMORY) or limit.awaits_total:
+    if limit.metric in (RECOVERY, MEMORY) or limit.awaits_total or is_only_of_listeners(live.store, limit.operation):
         return None
     store = live.store.measured()
     seconds = store.seconds() or range(*store.metrics.extent or (0, 0))
