@@ -34,7 +34,7 @@ def add_past(extension: Any, seconds: int, names: list[str]) -> None:
     run, now_s = extension.run, extension.start_ns // NS_PER_S
     past = range(now_s - seconds, now_s)
     faults_s = past[2 * _FAULT_S :: _FAULT_EVERY_S]
-    extension._records.note_start(past.start * NS_PER_S)
+    extension.records.note_start(past.start * NS_PER_S)
     _add_requests(extension.store, past, names, {at_s + late_s for at_s in faults_s for late_s in range(_FAULT_S)})
     _add_faults(run, faults_s)
     _add_examples(run, faults_s[0] * NS_PER_S, names)

@@ -351,7 +351,7 @@ class _InterruptibleSamples(Collector):
 
 
 @in_slices()
-def _scrape(registry: CollectorRegistry) -> bytes:
+def scrape(registry: CollectorRegistry) -> bytes:
     return generate_latest(_InterruptibleSamples(registry))
 
 
@@ -373,7 +373,7 @@ class MetricsServer:
             start_response("404 Not Found", [("Content-Type", "text/plain")])
             return [b"metrics are at /metrics\n"]
         start_response("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
-        return [_scrape(self._registry)]
+        return [scrape(self._registry)]
 
     def stop(self) -> None:
         self._server.stop(timeout=0)
@@ -410,7 +410,7 @@ def serve(of: Run) -> MetricsServer | None:
     if (web_ui := environment.web_ui) is not None:
         path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
         headers = {"Content-Type": CONTENT_TYPE_LATEST}
-        view = web_ui.auth_required_if_enabled(lambda: (_scrape(registry), headers))
+        view = web_ui.auth_required_if_enabled(lambda: (scrape(registry), headers))
         web_ui.app.add_url_rule(path, "metrics", view)
     text = str(own_option(options, "metrics_port") or "") if options is not None else ""
     if not text:

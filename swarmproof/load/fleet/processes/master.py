@@ -89,6 +89,10 @@ class Commander(RunExtension):
     # The state of the test.
 
     @property
+    def records(self) -> RunRecords:
+        return self._records
+
+    @property
     def run(self) -> RunDirectory | None:
         return self._records.run
 

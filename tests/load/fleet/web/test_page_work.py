@@ -47,7 +47,7 @@ def running_for(seconds: int, folder: Path) -> Any:
     run, stats = RunDirectory.create(folder, "long"), RequestStats()
     run.write_json(RUN_JSON, {"thresholds": {"p99": "< 1s", "fail_ratio": "< 50%"}})
     extension = extension_of(run, "running", start_ns=NOW_NS)
-    extension._records = SimpleNamespace(note_start=lambda at_ns: setattr(extension, "start_ns", at_ns))
+    extension.records = SimpleNamespace(note_start=lambda at_ns: setattr(extension, "start_ns", at_ns))
     extension.health, extension.offered, extension.lost_workers = Health(), Offered(), set()
     add_past(extension, seconds, [f"GET /{letter}" for letter in "abcdefgh"])
     for number in range(seconds):
@@ -65,7 +65,7 @@ def look(extension: Any, at_each_point: Callable[[], None]) -> dict[str, Any]:
         patch.setattr(time, "monotonic_ns", lambda: NOW_NS)
         with in_slices():
             extended_stats(live)
-            assert b'swarmproof_requests_total{operation="GET /a"' in metrics._scrape(registry)
+            assert b'swarmproof_requests_total{operation="GET /a"' in metrics.scrape(registry)
             return view(live, NOW_NS)
 
 
