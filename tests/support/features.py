@@ -126,6 +126,10 @@ FEATURES = {
         "load/fleet/joining/test_runs.py::test_a_worker_with_the_key_needs_only_the_address",
         "load/fleet/joining/test_channel.py::test_a_worker_with_another_key_is_named_on_both_sides",
     ),
+    "changing workers": (
+        "ground_truth/churn/test_moves.py::test_staged_classes_and_finished_users_survive_a_join_and_a_departure",
+        "ground_truth/churn/test_moves.py::test_only_the_running_users_of_a_killed_worker_start_again",
+    ),
     "lost workers": both("ground_truth/churn/test_account.py::test_a_lost_worker_fails_the_run_unless_it_is_tolerated"),
     "long histories": (
         "judge/parts/test_parts.py::test_a_read_only_run_and_its_export_are_judged_in_parts[False]",
