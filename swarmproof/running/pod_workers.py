@@ -7,7 +7,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
+from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.joining.file_list import save_list, where_listed, whole_list, withheld_warning
 from swarmproof.load.fleet.joining.files import Bundle, make_bundle, words_in
 from swarmproof.protocols.host_forms import HostForm
 from swarmproof.report.text.printer import Printer
@@ -63,6 +65,9 @@ class PodWorkers:
         table, workers = self._table, self._resolved.plan.load.workers
         place = [f"the {key} {getattr(table, key) or 'of the target'}" for key in ("namespace", "context")]
         return f"workers {workers} × {table.image} as a Job in {place[0]}, with {place[1]}"
+
+    def save_file_list(self, run_folder: Path) -> None:
+        save_list(self._bundle, run_folder)
 
     def check(self, targets: Sequence[Target]) -> None:
         """Before any target starts: refuse a host that pods cannot reach, and check the permissions."""
@@ -124,10 +129,11 @@ class PodWorkers:
 
     def _print_files(self, bundle: Bundle) -> None:
         if bundle.sizes:
-            self._printer.say(f"the workers get {bundle.describe()}")
+            self._printer.say(f"the workers get {bundle.describe()}{where_listed(bundle, is_saved=True)}")
+        for line in whole_list(bundle) if wants_details() else ():
+            self._printer.say(line)
         if bundle.withheld:
-            files = bundle.describe_withheld()
-            self._printer.warn(f"the workers do not get {files}; name what they need in `files` of [load.kubernetes]")
+            self._printer.warn(withheld_warning(bundle, self._resolved.folder or Path()))
         if missing := bundle.unsent_variables([*self._resolved.plan.load.env, *self._table.variables]):
             self._printer.warn(
                 f"the locustfile reads {', '.join(missing)}, which the workers do not get from this shell; "

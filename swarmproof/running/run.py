@@ -128,6 +128,7 @@ def _start(
     try:
         if pod_workers:
             pod_workers.check(supervisor.targets)
+            pod_workers.save_file_list(directory.path)
         start_targets(request, supervisor)
         prepare_deploys([one.spec for one in resolved.schedule], supervisor.targets, supervisor.commands)
         printer.say("")

@@ -1,5 +1,6 @@
 """The generator check: the load was what was asked for, and what it measured was the server, not itself."""
 
+import json
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -87,7 +88,7 @@ def assess(case: "Case") -> Assessment | None:
         troubles.append(
             Message(
                 f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
-                "name what they need in `files` of [load]",
+                f"add what they need to [load]: files = {json.dumps(list(load.unsent_files), ensure_ascii=False)}",
             )
         )
     if load.unfetched_files:

@@ -27,6 +27,7 @@ from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
 from swarmproof.load.fleet.joining.channel import secure_channel
+from swarmproof.load.fleet.startup.used_files import FEED_FILES
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
@@ -64,6 +65,7 @@ class Feed:
         caller = sys._getframe(1).f_globals.get("__file__")
         if caller and not self._path.exists() and (beside := Path(caller).parent / self._path).exists():
             self._path = beside
+        FEED_FILES.add(str(self._path.absolute()))
         self._order = {"shuffle": shuffle, "circle": circle}
         self._format = Format(encoding, delimiter, tuple(columns))
         self._name = _fleet.name_of(self._path, (shuffle, circle, self._format))

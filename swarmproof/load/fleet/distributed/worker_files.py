@@ -20,6 +20,7 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.joining.file_list import shortened
 from swarmproof.load.fleet.startup.used_files import is_installed
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.path_watch import LIST, MATCH, READ, WRITE, watch_paths
@@ -121,14 +122,18 @@ class _WorkerFiles:
         self._written: set[str] = set()
         self._blocks: dict[object, set[_Use]] = {}
         self._is_watching = False
+        self._environment: Any = None
 
     def listen(self, runner: MasterRunner) -> None:
+        self._environment = runner.environment
         runner.register_message(_MESSAGE, self._on_report)
 
     def load_info(self) -> LoadInfo:
-        found = {"unsent_files": self._unsent, "unfetched_files": self._written}
-        shown = {key: sorted(map(_shown, paths))[:_MAX_RECORDED] for key, paths in found.items() if paths}
-        return LoadInfo.from_json(shown)
+        """The unsent files are written as the plan's `files` needs them."""
+        plan = getattr(self._environment, "plan_context", None)
+        unsent = [redact(os.path.relpath(path, plan.folder if plan else None)) for path in self._unsent]
+        written = sorted(map(_shown, self._written))[:_MAX_RECORDED]
+        return LoadInfo(unsent_files=shortened(unsent, _MAX_RECORDED), unfetched_files=written).without_empty()
 
     @contextmanager
     def watching(self, *functions: Callable[..., Any] | None) -> Iterator[list[str]]:

@@ -2,7 +2,7 @@
 
 They get the locustfiles, the user's modules that these import, the files that they read while they are imported or
 name in a string, the folders and patterns that they name, and the plan's `files`. Feeds stay here, because
-the master hands out their rows.
+the master hands out their rows. So do the files that Git ignores, unless the script is known to read them.
 """
 
 import ast
@@ -11,15 +11,17 @@ import io
 import os
 import re
 import zipfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.fleet_key import KEY_VARIABLE
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.archive import BUILT_IN, MAX_BYTES, MAX_FILES
+from swarmproof.load.fleet.joining.ignored import ignored_among
+from swarmproof.load.fleet.joining.source_names import FileUses, groups_in, strings_in, top_level_imports, variables_in
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
 from swarmproof.load.fleet.startup.used_files import is_built_in, is_installed
 from swarmproof.records.run_directory import RUN_JSON
@@ -27,13 +29,15 @@ from swarmproof.targets.runtime.errors import TargetError
 
 #: Every worker has its own values of these.
 _MACHINE_VARIABLES: Final = frozenset({"HOME", "PATH", "HOSTNAME", "PWD", "PYTHONPATH", KEY_VARIABLE})
-_NAMES_SHOWN: Final = 12
+NAMES_SHOWN: Final = 12
+IGNORED: Final = "ignored by Git"
+FEED: Final = "a feed"
+TOO_LARGE: Final = "too large"
 _SNIFFED_BYTES: Final = 64 * 1024
 _KUBECONFIG: Final = (
     re.compile(rb'(?m)(^|")clusters"?:'),
     re.compile(rb'(?m)(^|")contexts"?:'),
 )
-_LISTING: Final = ("glob", "iglob", "rglob", "iterdir", "listdir", "scandir", "walk")
 _PRIVATE_KEY: Final = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY")
 _SECRET_NAME: Final = re.compile(r"(?i)secret|credential|\.(env|key|p12|pfx|jks|tfstate)$")
 
@@ -52,12 +56,14 @@ class Bundle:
     withheld: Mapping[str, str]
     #: The environment variables that the script reads by name.
     variables: Sequence[str]
+    #: Those of `withheld` that the plan's `files` can send.
+    optional: Sequence[str] = ()
 
     def describe(self) -> str:
-        return f"{name_some(list(self.sizes), _NAMES_SHOWN)} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
+        return f"{name_some(list(self.sizes), NAMES_SHOWN)} ({-(-sum(self.sizes.values()) // 1024):,} KiB)"
 
     def describe_withheld(self) -> str:
-        return ", ".join(f"{name} ({reason})" for name, reason in self.withheld.items())
+        return name_some([f"{name} ({reason})" for name, reason in self.withheld.items()], NAMES_SHOWN)
 
     def unsent_variables(self, sent: Iterable[str]) -> list[str]:
         """Return the variables of this process that the script reads, and that are not among those `sent`."""
@@ -74,17 +80,16 @@ def make_bundle(
     name files too.
     """
     choice = _Choice(locustfiles, folder)
-    for pattern in extra:
-        choice.add_pattern(pattern)
     for file in locustfiles:
         choice.add_module(file)
     for module, root in info.modules.items():
         choice.add_module(Path(module), Path(root))
-    for opened in info.opened:
-        choice.add_data(Path(opened))
-    for word in words:
-        choice.add_named(word, folder)
-    choice.add_named_groups()
+    choice.add_data(map(Path, info.opened))  # before the feeds are known: a worker's import needs these in any case
+    choice.note_feeds(map(Path, info.feeds))
+    for pattern in extra:
+        choice.add_pattern(pattern)
+    choice.add_data(path for word in words if "." in word or "/" in word for path in _places(word, folder))
+    choice.add_named()
     return choice.pack()
 
 
@@ -110,6 +115,16 @@ def imported_packages(locustfile: Path) -> set[str]:
     return choice.packages
 
 
+class _Folder(NamedTuple):
+    """What the files of a folder have in common. Finding it out for each would take seconds."""
+
+    is_in_project: bool
+    #: Its path within the project.
+    parts: tuple[str, ...]
+    is_installed: bool
+    why_never: str
+
+
 class _Choice:
     def __init__(self, locustfiles: Sequence[Path], folder: Path) -> None:
         self._locustfiles, self._folder, self._cwd = locustfiles, _absolute(folder), Path.cwd()
@@ -121,7 +136,15 @@ class _Choice:
         #: Data files outside these folders belong to this machine, and not to the test.
         self._projects = [one for one in (*homes, self._folder, self._cwd, *checkouts[:1]) if one != one.parent]
         self._files: dict[Path, int] = {}
+        self._size_bytes = 0
         self._scanned: set[Path] = set()
+        #: The paths in the modules' source: all, those that are read, and those of feeds.
+        self._named: list[Path] = []
+        self._read: list[Path] = []
+        self._named_feeds: list[Path] = []
+        self._feeds: set[tuple[int, int]] = set()
+        self._optional: set[Path] = set()
+        self._folders: dict[Path, _Folder] = {}
         self._withheld: dict[Path, str] = {}
         self._variables: set[str] = set()
         self.packages: set[str] = set()
@@ -154,49 +177,77 @@ class _Choice:
             tree = ast.parse(file.read_bytes())
         except (OSError, SyntaxError, ValueError):
             return  # a compiled module; or Locust reports it
-        self._variables.update(_variables_in(tree))
-        self.packages.update(name for name in _top_level_imports(tree) if not self._is_in_project(name))
+        self._variables.update(variables_in(tree))
+        self.packages.update(name for name in top_level_imports(tree) if not self._is_in_project(name))
         for module in list(self._imported_by(tree, file)):
             self.add_module(module)
-        for text in _strings_in(tree):
-            self.add_named(text, file.parent)
-        self._groups |= dict.fromkeys((base, text) for text in _groups_in(tree) for base in (self._cwd, file.parent))
+        uses, named = FileUses(tree), [text for text in strings_in(tree) if "." in text or "/" in text]
+        for paths, texts in (self._named, named), (self._read, sorted(uses.read)), (self._named_feeds, uses.feeds):
+            paths.extend(path for text in texts for path in _places(text, file.parent))
+        self._groups |= dict.fromkeys((base, text) for text in groups_in(tree) for base in (self._cwd, file.parent))
 
-    def add_named_groups(self) -> None:
-        """One that exceeds the limits is left out, since it may be for output. A worker reports if it misses it."""
+    def note_feeds(self, files: Iterable[Path]) -> None:
+        """Call it after the modules have been added."""
+        self._feeds = {_identity(file) for file in (*files, *self._named_feeds) if os.path.isfile(file)}
+
+    def add_named(self) -> None:
+        """A group that exceeds the limits is left out, since it may be for output. A worker reports if it misses it."""
+        groups = dict(self._files_of_groups())
+        named = list(filter(self._is_data, self._named))
+        ignored = ignored_among({*named, *(file for files in groups.values() for file in files)})
+        self.add_data(self._read)
+        self.add_data(named, ignored)
+        for path, files in groups.items():
+            before = dict(self._files), self._size_bytes
+            try:
+                self.add_data(files, ignored)
+            except TargetError:
+                (self._files, self._size_bytes), self._withheld[path] = before, TOO_LARGE
+
+    def _files_of_groups(self) -> Iterator[tuple[Path, list[Path]]]:
         for base, text in self._groups:
             path = _absolute(base / text)
             is_inside = any(map(path.is_relative_to, self._projects))
-            if not is_inside or any(one.is_relative_to(path) for one in self._projects):
-                continue
-            matches = [path] if os.path.isdir(path) else glob.glob(text, root_dir=base, recursive=True)
-            before = dict(self._files)
-            try:
-                for file in (file for match in matches for file in _files_in(_absolute(base / match))):
-                    self.add_data(file)
-            except TargetError:
-                self._files, self._withheld[path] = before, "too large"
+            if is_inside and not any(one.is_relative_to(path) for one in self._projects):
+                matches = [path] if os.path.isdir(path) else glob.glob(text, root_dir=base, recursive=True)
+                yield path, [file for match in matches for file in _files_in(_absolute(base / match))]
 
-    def add_named(self, text: str, beside: Path) -> None:
-        for base in (self._cwd, beside):
-            if "." in text or "/" in text:
-                self.add_data(_absolute(base / text.replace("\0", "")))
+    def add_data(self, files: Iterable[Path], ignored: Container[Path] = ()) -> None:
+        for file in filter(self._is_data, files):
+            self._add_unless_secret(file, is_ignored=file in ignored)
 
-    def add_data(self, file: Path) -> None:
-        if os.path.isfile(file) and not is_installed(file) and any(map(file.is_relative_to, self._projects)):
-            self._add_unless_secret(file)
+    def _is_data(self, file: Path) -> bool:
+        if not (os.path.isfile(file) and (folder := self._folder_of(file)).is_in_project):
+            return False
+        return not (is_installed(file) if file.is_symlink() else folder.is_installed)
 
-    def _add_unless_secret(self, file: Path) -> None:
-        projects = [one for one in self._projects if file.is_relative_to(one)]
-        inner = min((file.relative_to(one).parts for one in projects), key=len, default=(file.name,))
-        if reason := _why_never(file) or _why_private(file, inner):
+    def _folder_of(self, file: Path) -> _Folder:
+        if (path := file.parent) not in self._folders:
+            inner = [path.relative_to(one).parts for one in self._projects if path.is_relative_to(one)]
+            parts = min(inner, key=len, default=())
+            self._folders[path] = _Folder(bool(inner), parts, is_installed(path), _why_never(path))
+        return self._folders[path]
+
+    def _add_unless_secret(self, file: Path, *, is_ignored: bool = False) -> None:
+        if file in self._files:
+            return
+        folder, head = self._folder_of(file), _head(file)
+        is_special = file.is_symlink() or file.name == ".git" or _is_kubeconfig(head)
+        if reason := _why_never(file) if is_special else folder.why_never:
             self._withheld[file] = reason
+            return
+        reason = FEED if _identity(file) in self._feeds else _why_private(file, (*folder.parts, file.name), head)
+        if reason or is_ignored:
+            self._withheld[file] = reason or IGNORED
+            self._optional.add(file)
         else:
             self.add(file)
 
     def add(self, file: Path) -> None:
-        self._files[file] = file.stat().st_size
-        if len(self._files) > MAX_FILES or sum(self._files.values()) > MAX_BYTES:
+        size_bytes = file.stat().st_size
+        self._size_bytes += size_bytes - self._files.get(file, 0)
+        self._files[file] = size_bytes
+        if len(self._files) > MAX_FILES or self._size_bytes > MAX_BYTES:
             largest = _shown(max(self._files, key=self._files.__getitem__))
             raise TargetError(
                 f"workers can get at most {MAX_FILES} files and {MAX_BYTES >> 20} MiB, and the largest is {largest}; "
@@ -246,12 +297,23 @@ class _Choice:
             {_shown(file): size for file, size in self._files.items()},
             {_shown(file): reason for file, reason in self._withheld.items() if file not in self._files},
             sorted(self._variables),
+            sorted(map(_shown, self._optional.difference(self._files))),
         )
 
 
 def _absolute(path: str | Path) -> Path:
     """Symbolic links are kept, because the script uses their names."""
     return Path(os.path.abspath(path))
+
+
+def _places(text: str, beside: Path) -> list[Path]:
+    return [_absolute(base / text.replace("\0", "")) for base in (Path(), beside)]
+
+
+def _identity(file: Path) -> tuple[int, int]:
+    """It is the same for every path to the file."""
+    status = file.stat()
+    return status.st_dev, status.st_ino
 
 
 def _shown(file: Path) -> str:
@@ -284,78 +346,18 @@ def _why_never(path: Path) -> str:
                 return "part of a virtual environment"
             if (folder / RUN_JSON).exists() and (folder / "nodes").is_dir():
                 return "part of a run directory"
-    head = _head(path)
-    return "a kubeconfig" if all(pattern.search(head) for pattern in _KUBECONFIG) else ""
+    return "a kubeconfig" if _is_kubeconfig(_head(path)) else ""
 
 
-def _why_private(file: Path, inner: Sequence[str]) -> str:
+def _is_kubeconfig(head: bytes) -> bool:
+    return b"clusters" in head and all(pattern.search(head) for pattern in _KUBECONFIG)  # the patterns are slow
+
+
+def _why_private(file: Path, inner: Sequence[str], head: bytes) -> str:
     """Why the file is sent only if the plan names it; otherwise "". `inner` is its path within the project."""
     linked = file.resolve().parts[-2:] if file.is_symlink() else ()
     if any(part.startswith(".") for part in (*inner, *linked)):
         return "hidden"
-    if _PRIVATE_KEY.search(_head(file)):
+    if _PRIVATE_KEY.search(head):
         return "a private key"
     return "possibly a secret" if any(map(_SECRET_NAME.search, (*inner, *linked))) else ""
-
-
-def _top_level_imports(tree: ast.AST) -> Iterator[str]:
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Import):
-            yield from (alias.name.partition(".")[0] for alias in node.names)
-        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            yield node.module.partition(".")[0]
-
-
-def _name_of(node: ast.AST) -> str:
-    return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
-
-
-def _strings_in(node: ast.AST) -> Iterator[str]:
-    """The string literals that may be paths, also as `HERE / "data" / "a.csv"`, except for the arguments of Feed."""
-    if isinstance(node, ast.Call) and _name_of(node.func) == "Feed":
-        return
-    if parts := _path_parts(node):
-        yield "/".join(parts)
-    for child in ast.iter_child_nodes(node):
-        yield from _strings_in(child)
-
-
-def _groups_in(node: ast.AST) -> Iterator[str]:
-    """The literals that may be folders or patterns. A plain word counts only if it is assigned or used as a path."""
-    name = _name_of(node.func) if isinstance(node, ast.Call) else ""
-    parts: list[str] = []
-    if isinstance(node, ast.Call) and name in _LISTING:
-        parts = _path_parts(node.func.value) if isinstance(node.func, ast.Attribute) else []
-        parts += [part for one in node.keywords if one.arg == "root_dir" for part in _path_parts(one.value)]
-        parts += ["**"] * (name == "rglob") + [part for one in node.args[:1] for part in _path_parts(one)]
-    elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value:
-        parts = _path_parts(node.value)
-    elif not isinstance(node, ast.Constant) or "/" in str(node.value):
-        parts = _path_parts(node)
-    text = "/".join(parts)
-    if re.search(r"\w", text) and "\0" not in text:  # not "*/*"
-        yield text
-    elif name != "Feed":
-        for child in ast.iter_child_nodes(node):
-            yield from _groups_in(child)
-
-
-def _path_parts(node: ast.AST) -> list[str]:
-    if isinstance(node, ast.Constant) and isinstance(node.value, str) and "\n" not in node.value:
-        return [node.value]
-    if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div):
-        return [*_path_parts(node.left), *_path_parts(node.right)]
-    if isinstance(node, ast.Call) and _name_of(node.func) in ("Path", "join", "joinpath"):
-        return [part for argument in node.args for part in _path_parts(argument)]
-    return []
-
-
-def _variables_in(tree: ast.AST) -> Iterator[str]:
-    """The names in `os.environ["NAME"]`, `os.environ.get("NAME")` and `os.getenv("NAME")`."""
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Subscript) and _name_of(node.value) == "environ":
-            yield from _path_parts(node.slice)
-        elif isinstance(node, ast.Call) and node.args:
-            is_of_environ = isinstance(node.func, ast.Attribute) and _name_of(node.func.value) == "environ"
-            if is_of_environ or _name_of(node.func) == "getenv":
-                yield from _path_parts(node.args[0])

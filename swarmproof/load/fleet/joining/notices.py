@@ -26,6 +26,10 @@ class _Notices:
         self._shown.add(text)
         if len(self._shown) == _MAX_NOTICES:
             text += " (further messages about joining workers are not shown)"
+        self.write(text, level)
+
+    def write(self, text: str, level: int = logging.INFO) -> None:
+        """Show a text that no peer has caused."""
         if self.is_supervised:
             with suppress(OSError):  # a full disk must not end the greenlets that serve the channel
                 announce_fleet(text)

@@ -11,7 +11,9 @@ from uuid import uuid4
 
 from locust import argument_parser
 
+from swarmproof.core.details import wants_details
 from swarmproof.load.fleet.joining.channel import usable_key
+from swarmproof.load.fleet.joining.file_list import save_list, where_listed, whole_list, withheld_warning
 from swarmproof.load.fleet.joining.files import Bundle, bundle_of_locustfiles, make_bundle, words_in
 from swarmproof.load.fleet.joining.messages import (
     PIECE_BYTES,
@@ -26,8 +28,9 @@ from swarmproof.load.fleet.joining.messages import (
 from swarmproof.load.fleet.joining.notices import NOTICES
 from swarmproof.load.fleet.joining.scripts import locustfiles_of
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
-from swarmproof.load.fleet.startup.used_files import UsedFiles, import_roots, is_built_in, user_modules
-from swarmproof.load.own_options import is_planned
+from swarmproof.load.fleet.startup.used_files import FEED_FILES, UsedFiles, import_roots, is_built_in, user_modules
+from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.errors import TargetError
 
 
@@ -37,6 +40,8 @@ class Offers:
     def __init__(self, environment: Any, start_folder: Path, used: UsedFiles | None) -> None:
         options = environment.parsed_options
         self.master_id = uuid4().hex
+        self._run_folder = own_option(options, "run_dir") if is_planned(options) else ""
+        self._lists_all = wants_details() or own_option(options, "details")
         self._start_folder, self._has_key = start_folder, usable_key() is not None
         self._locustfiles = [Path(os.path.abspath(file)) for file in locustfiles_of(environment, start_folder)]
         self._opened = used.opened() if used and not all(map(is_built_in, self._locustfiles)) else []
@@ -85,14 +90,17 @@ class Offers:
 
     def _pack_project(self) -> Bundle:
         supplies = self._supplies
-        info = LocustfileInfo(modules=import_roots(user_modules()), opened=self._opened)
+        info = LocustfileInfo(modules=import_roots(user_modules()), opened=self._opened, feeds=list(FEED_FILES))
         bundle = make_bundle(self._locustfiles, info, Path(supplies["folder"]), supplies["extra"], supplies["words"])
+        if self._run_folder:
+            save_list(bundle, Path(self._run_folder))
         if bundle.sizes:
-            NOTICES.show(f"workers with the key get {bundle.describe()}", logging.INFO)
+            where = where_listed(bundle, is_saved=bool(self._run_folder))
+            NOTICES.write(printable(f"workers with the key get {bundle.describe()}{where}"))
+        for line in whole_list(bundle) if self._lists_all else ():
+            NOTICES.write(line)
         if bundle.withheld:
-            NOTICES.show(
-                f"the workers do not get {bundle.describe_withheld()}; name what they need in `files` of [load]"
-            )
+            NOTICES.write(printable(withheld_warning(bundle, Path(supplies["folder"]))), logging.WARNING)
         if missing := bundle.unsent_variables(supplies["env"]):
             NOTICES.show(
                 f"the locustfile reads {', '.join(missing)}, which the workers do not get from this shell; "

@@ -109,6 +109,7 @@ class LocustfileInfo:
     #: The user's files that the import has used; see `used_files.UsedFiles`.
     modules: Mapping[str, str] = field(default_factory=dict)
     opened: Sequence[str] = ()
+    feeds: Sequence[str] = ()
 
     @property
     def has_shape(self) -> bool:

@@ -70,7 +70,7 @@ def _inspect(question: Question) -> dict[str, Any]:
     from locust import main as locust_main
 
     from swarmproof.load.fleet.final_reading import declared_reads
-    from swarmproof.load.fleet.startup.used_files import UsedFiles
+    from swarmproof.load.fleet.startup.used_files import FEED_FILES, UsedFiles
 
     install(_Settings(question))
     if question.is_built_in:
@@ -101,6 +101,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         hosts=[one.host for one in user_classes.values() if isinstance(one.host, str)],
         modules=used.modules(),
         opened=used.opened(),
+        feeds=sorted(FEED_FILES),
     )
     answer.follows_rate, answer.shapes = answer.defines.follows_rate, list(shapes)
     return {"answer": asdict(answer), "files": files}

@@ -40,6 +40,8 @@ class PlanContext(NamedTuple):
     holds_last_stage: bool = False
     #: The commands that have no address, because the plan gives them no port.
     portless_targets: Sequence[str] = ()
+    #: The folder to which the plan's paths are relative.
+    folder: str = "."
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":

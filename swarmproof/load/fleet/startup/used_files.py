@@ -13,6 +13,8 @@ from typing import Any, Final
 SCENARIOS_PACKAGE: Final = "swarmproof.locustfiles"
 #: More than a run could send.
 _MAX_OPENED: Final = 20_000
+#: The absolute paths of the feeds that this process has declared.
+FEED_FILES: Final[set[str]] = set()
 
 
 @cache

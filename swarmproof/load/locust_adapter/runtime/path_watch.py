@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
+from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
@@ -53,7 +54,7 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
     def watched(function: Any) -> Any:
         def call(path: Any, *arguments: Any, **options: Any) -> Any:
             is_watched = not is_finalizing() and options.get("dir_fd") is None
-            if is_watched and _module_of(caller := sys._getframe(1)) != "glob":
+            if is_watched and _module_of(caller := sys._getframe(1)) != "glob" and not _resolves(caller):
                 report(READ, path, caller)
             return function(path, *arguments, **options)
 
@@ -69,6 +70,12 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
 
 def _module_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__"))
+
+
+def _resolves(caller: FrameType) -> bool:
+    """Resolving a path, such as that of a feed, works without its file."""
+    frames = filter(None, (caller, caller.f_back))
+    return any(frame.f_code in (os.path.realpath.__code__, Path.resolve.__code__) for frame in frames)
 
 
 def _uses(event: str, arguments: tuple[Any, ...], caller: FrameType) -> list[tuple[str, Any]]:
