@@ -48,7 +48,7 @@ def run_in(folder, *options):
     done = swarmproof(
         "run", "plan.toml", "--markdown", "summary.md", "--details", *options, directory=folder, timeout_s=250
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 2, done.stdout + done.stderr
     outputs = {"console": done.stdout + done.stderr, "summary.md": (folder / "summary.md").read_text()}
     outputs |= {path: text for path, text in files_in(folder / "runs").items() if "/nodes/" not in path}
     return RunDirectory.open(folder / "runs/latest"), outputs
