@@ -11,6 +11,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -19,6 +20,7 @@ from typing import Final
 
 from benchmarks import compare
 from benchmarks.http_traffic import tools, traffic
+from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE
 
 ROOT: Final = Path(__file__).resolve().parents[1]
 MAX_RATIO: Final = 1.03
@@ -68,15 +70,20 @@ def main() -> None:
     parser.add_argument("--only", type=re.compile, default="", help="a regular expression for the names of rows")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=4)
+    parser.add_argument("--logs", action="store_true", help="search requests for secrets, as when logs are quoted")
     options = parser.parse_args()
     chosen = {name: arguments for name, arguments in rows(options.seconds).items() if options.only.search(name)}
+    if options.logs:  # the other rows are built-in scenarios, or send no requests
+        chosen = {name: arguments for name, arguments in chosen.items() if arguments[0] == "-m"}
     if not chosen:
         parser.error("--only matches no row")
     if not (options.checkout / ".venv").is_dir():
         parser.error(f"run `make setup` in {options.checkout}")
     print("| row | ratio of CPU | range |\n|---|---|---|")
     worst = 0.0
-    with ThreadPoolExecutor(2) as pool:
+    with ThreadPoolExecutor(2) as pool, tempfile.TemporaryDirectory() as digests:
+        if options.logs:
+            os.environ[FOLDER_VARIABLE] = digests
         for name, arguments in chosen.items():
             ratios = []
             for _ in range(options.rounds):

@@ -20,6 +20,7 @@ from benchmarks.cores import FIRST
 from benchmarks.http_traffic.measure import Cost
 from benchmarks.http_traffic.nginx import child
 from benchmarks.http_traffic.traffic import InvalidRun
+from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE
 
 USERS: Final = 20
 WARM_UP_CALLS: Final = 2_000
@@ -67,6 +68,7 @@ def load(
         command += [f"-u{users}", "-r1000", "-t600"]
     # Nothing else is inherited: proxies and LOCUST_ or K6_ settings would change what is measured.
     variables = {"PATH": os.environ["PATH"], "HOME": str(folder), "ADDRESS": f"127.0.0.1:{port}"}
+    variables[FOLDER_VARIABLE] = os.environ.get(FOLDER_VARIABLE, "")
     variables |= {"TOOL": tool, "USERS": str(users)}
     (folder / "summary.json").unlink(missing_ok=True)
     log = folder / "tool.log"

@@ -24,6 +24,7 @@ By default a reply must equal the request's payload. Another rule goes into the 
 from collections.abc import Collection, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
@@ -189,7 +190,11 @@ class FramedClient(CallClient):
         session: Any = self.connection.session
         if type(session) is FramedSession and session.collects_ids:
             session.note_request(request_id)
-        return request_id, session.codec.encode(request_id, request), request
+        data = session.codec.encode(request_id, request)
+        if SENT.is_on:
+            SENT.note_data(request)
+            SENT.note(bytes(data))  # the codec may add a login
+        return request_id, data, request
 
     def _check(self, name: str, reply: Any, expected: Any) -> RequestFailure | None:
         if isinstance(reply, ErrorReply):

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from benchmarks.http_traffic.nginx import Nginx
 from benchmarks.http_traffic.traffic import InvalidRun, Traffic
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
+from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE
 
 HERE: Final = Path(__file__).resolve().parent
 TITLES: Final = {
@@ -88,7 +89,7 @@ class Tool(NamedTuple):
     def environment(self, traffic: Traffic, server: Nginx) -> dict[str, str]:
         """Almost nothing is inherited: proxies and LOCUST_ or K6_ settings would change what is measured."""
         return {
-            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ},
+            **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH", FOLDER_VARIABLE) if name in os.environ},
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
             "OPENSSL_CONF": OPENSSL_CONF,

@@ -43,6 +43,8 @@ class RunSettings:
     unscheduled_classes: Sequence[str] = ()
     #: How long the schedule of `--rate` waits for users to become ready.
     ready_within_s: float = 0.0
+    #: Whether a supervisor quotes logs, and needs the digests of the secrets that remote workers send.
+    wants_sent_secrets: bool = False
     #: `--fast-requests`.
     fast_requests: bool = False
     #: The mark under which the run is registered at each existing cluster, by the cluster's group.

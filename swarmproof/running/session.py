@@ -80,7 +80,9 @@ class Session:
         self._printer = printer
         self._create_run_json(supervisor.run)
         load = replace(describe_load(request, scenario, supervisor.targets), pods=pods)
-        self._fleet = LocustFleet(supervisor.run, load, supervisor.guard, printer.say)
+        self._fleet = LocustFleet(
+            supervisor.run, load, supervisor.guard, printer.say, has_services=bool(supervisor.targets)
+        )
         self._open(supervisor.run)
         self._has_seen_ctrl_c = False
         self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`

@@ -12,6 +12,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.faults.kinds.commands import Commands
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
@@ -252,6 +253,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.stop_targets()
             self.history.close()
         finally:
+            SENT_SECRETS.follow(None)
             self.guard.close()
             if self.private is not None:
                 self.private.close()

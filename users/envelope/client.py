@@ -4,6 +4,7 @@ import time
 from collections.abc import Collection
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.calls.pushes import Pushes
@@ -112,6 +113,8 @@ class EnvelopeClient(CallClient):
             request_id = session.narrow_id(request_id, has_reply=msg_type != _LOG or type(request) is _Request)
         timestamp_ms = time.time_ns() // 1_000_000
         data = self._encoder.encode(request_id, payload, msg_type, timestamp_ms, VERSION)
+        if SENT.is_on:
+            SENT.note(bytes(payload))
         if type(request) is _Request:
             return request_id, data, None
         return request_id, data, (VERSION, msg_type, request_id, timestamp_ms, payload)

@@ -12,6 +12,7 @@ import gevent
 import grpc
 from gevent import getcurrent
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.grpc import Code, frame_message, metadata_fields, request_head
 from swarmproof.protocols.http2.compression import encode_field
@@ -22,6 +23,7 @@ from swarmproof.users.grpc.background import BackgroundRpc
 from swarmproof.users.grpc.calls import Call, RpcError, RunningCall, StreamingCall, error_of
 from swarmproof.users.grpc.failures import Cancelled
 from swarmproof.users.grpc.rpc import Method, Observer, Rpc
+from swarmproof.users.grpc.sent_fields import decode_metadata, decoder_of
 from swarmproof.users.grpc.server import Server
 
 _ENCODINGS: Final = {
@@ -144,6 +146,8 @@ class _MultiCallable:
             raise TypeError(
                 f"a request to {self._method.path} must be serialized as bytes, not {type(message).__name__}"
             )
+        if SENT.is_on:
+            SENT.note(message, decoder_of(request.__class__))
         return message
 
     def _prepare(  # noqa: PLR0917  # grpcio takes these by position too
@@ -165,6 +169,8 @@ class _MultiCallable:
         if credentials is not None:
             raise ValueError("credentials= is not supported; send the token in metadata=, or add it in an interceptor")
         block = method.head + metadata_fields(metadata) if metadata else method.head
+        if metadata and SENT.is_on:
+            SENT.note(block, decode_metadata)
         encoding = b""
         if compression is not None and (encoding := _encoding_of(compression)):
             block += encode_field(b"grpc-encoding", encoding)

@@ -12,6 +12,7 @@ from email.message import Message
 from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import Any, Final
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.http_parsing.heads import Head
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
@@ -171,7 +172,10 @@ def _header_line(value: str) -> bytes:
     """Checked for each request, because a script can change a cookie in place."""
     if "\r" in value or "\n" in value or "\0" in value:
         raise LocalProtocolError("a cookie cannot be sent: its name or value contains CR, LF or NUL")
-    return f"Cookie: {value}\r\n".encode("latin-1", "replace")
+    line = f"Cookie: {value}\r\n".encode("latin-1", "replace")
+    if SENT.is_on:
+        SENT.note(line)
+    return line
 
 
 def _is_below(target: str, path: str) -> bool:

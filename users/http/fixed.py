@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.client import Client
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
@@ -73,6 +74,8 @@ class Shot:
         )
         if self.template.address != encoder.base.place.address:
             raise LocalProtocolError(f"engine mode loads one server: {fixed.url} is on a different host")
+        if SENT.is_on:
+            SENT.note(fixed.body.data)
         self.body = fixed.body
         self.expect = fixed.expect
         self.form = encoder.form(self.template)

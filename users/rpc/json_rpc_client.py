@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from orjson import dumps, loads
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.connections.batched import BatchedConnection
 from swarmproof.load.connections.connection import RECV_BYTES
@@ -84,6 +85,8 @@ class JsonRpcClient(MethodClient):
             )
         if name is None:
             name = method
+        if SENT.is_on:
+            SENT.note_text(text)
         pace = self.pace
         intended_ns = pace.intended()
         call.call_ns = call.return_ns = 0

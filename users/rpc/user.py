@@ -4,6 +4,7 @@ from collections.abc import Collection
 from typing import Any, ClassVar, Final
 
 from swarmproof.core.redaction.messages import secrets_in_headers
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
@@ -65,6 +66,8 @@ class RpcClient(CallClient):
 
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         session: Any = self.connection.session
+        if SENT.is_on:
+            SENT.note_data(request[:2])
         return request_id, session.pack(session.codec.encode(request_id, request)), request[:2]
 
     def payload_of(self, request: Any) -> Any:

@@ -26,6 +26,7 @@ from weakref import WeakKeyDictionary
 from gevent import getcurrent
 from gevent.event import Event
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
@@ -182,7 +183,7 @@ class WebSocketMessagesClient(CallClient):
         session: Any = self.connection.session
         deadline = time.monotonic() + _ALL_SUBSCRIPTIONS_S
         for (request_id, answered), message in zip(session.answered.items(), self.user.subscriptions, strict=False):
-            self.connection.send(session.frame(self.user.encode(request_id, message)))
+            self.connection.send(self._frame(request_id, message))
             if (wait_s := min(_SUBSCRIPTION_S, deadline - time.monotonic())) > 0:
                 self.connection.wait_for(answered, wait_s)
         super().set_up()
@@ -191,8 +192,17 @@ class WebSocketMessagesClient(CallClient):
         return MessagesSession(self.connection.endpoint, self.user)
 
     def _encode(self, request_id: int, request: Any) -> tuple[int, bytes, Any]:
+        return request_id, self._frame(request_id, request), request
+
+    def _frame(self, request_id: int, message: Any) -> bytes:
         session: Any = self.connection.session
-        return request_id, session.frame(self.user.encode(request_id, request)), request
+        payload = self.user.encode(request_id, message)
+        if SENT.is_on:
+            SENT.note_data(payload)
+            if not isinstance(payload, str):
+                SENT.note_data(message)
+        frame: bytes = session.frame(payload)
+        return frame
 
     def _check_result(self, name: str, reply: Any, sent: Any, expect: Any) -> RequestFailure | None:
         if type(reply) is ErrorReply:  # a pushed answer

@@ -7,6 +7,7 @@ protocols/calls/reference_rpc.py.
 
 from typing import Any, Final, NamedTuple, cast
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
 from swarmproof.load.calls.silence import SilenceHint
 from swarmproof.load.connections.session import Session
@@ -107,6 +108,8 @@ class WebSocketRpcClient(MethodClient):
         wire_id = f"{request_id:016x}"
         session: Any = self.connection.session
         data = session.frame(session.codec.encode(wire_id, request).decode())  # subclasses may override `frame`
+        if SENT.is_on:
+            SENT.note_data(request[:2])
         if len(request) == 2 and not isinstance(request, _Call):  # one of the reference server's methods
             return wire_id, data, request[1]
         session.answers_always &= not isinstance(request, _SlowCall)

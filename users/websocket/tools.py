@@ -13,6 +13,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Any, ClassVar, Final, NamedTuple
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
@@ -147,6 +148,8 @@ class WebSocketToolsClient(CallClient):
         if request == PING_BYTES:
             return wire_id, session.ping(bytes.fromhex(wire_id)), request
         tool, arguments, wanted = request
+        if SENT.is_on:
+            SENT.note_data(arguments)
         session.expect(wire_id, is_reference=wanted is not ANY)
         return wire_id, session.frame(encode_call(wire_id, tool, arguments)), wanted
 

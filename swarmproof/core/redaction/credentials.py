@@ -8,7 +8,7 @@ import contextlib
 import html
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from functools import cached_property
 from itertools import islice
@@ -26,7 +26,7 @@ _MAX_MEMBERS: Final = 2_000
 _MAX_VALUES: Final = 100
 _MAX_VALUE_CHARS: Final = 4 * 1024
 #: A reply may quote a URL within JSON within HTML.
-_MAX_ESCAPINGS: Final = 3
+MAX_ESCAPINGS: Final = 3
 
 _ESCAPE: Final = re.compile(
     r"(?:%[0-9a-fA-F]{2})+|(?:\\x[0-9a-fA-F]{2})+|(?:\\u[0-9a-fA-F]{4})+|\\[\"'\\/]|&#?\w{1,8};|\x1b\[[0-9;]*m|\x00"
@@ -48,7 +48,7 @@ class Credentials:
         cls, urls: Iterable[str], headers: Iterable[tuple[str, str]], bodies: Iterable[Any]
     ) -> "Credentials":
         """There are several URLs and bodies after redirects. A body is text, bytes or nested data."""
-        values = [secret for name, value in headers for secret in _in_header(name, value)]
+        values = [secret for name, value in headers for secret in secrets_in_header(name, value)]
         for url in urls:
             values += (*_by_position(url), *_in_data(_form(url.partition("?")[2])))
         return cls([*values, *_in_data(list(bodies))])
@@ -58,14 +58,7 @@ class Credentials:
 
     def find_quoted(self, text: str) -> list[Span]:
         """Find only these values."""
-        spans = list(self._find_values(text))
-        offsets: Sequence[int] = range(len(text) + 1)
-        for _ in range(_MAX_ESCAPINGS):
-            if not (self.values and _ESCAPE.search(text)):
-                break
-            text, offsets = _unescaped(text, offsets)
-            spans += ((offsets[start], offsets[end]) for start, end in self._find_values(text))
-        return spans
+        return find_in_escaped(self._find_values, text) if self.values else []
 
     @cached_property
     def _forms(self) -> set[str]:
@@ -79,6 +72,18 @@ class Credentials:
         yield from self._pieces.find(text)
         for form in self._forms:
             yield from occurrences_of(form, text)
+
+
+def find_in_escaped(find: Callable[[str], Iterable[Span]], text: str) -> list[Span]:
+    """Apply a search to the text as it is, and again after removing each level of escapes."""
+    spans = list(find(text))
+    offsets: Sequence[int] = range(len(text) + 1)
+    for _ in range(MAX_ESCAPINGS):
+        if not _ESCAPE.search(text):
+            break
+        text, offsets = _unescaped(text, offsets)
+        spans += ((offsets[start], offsets[end]) for start, end in find(text))
+    return spans
 
 
 def occurrences_of(secret: str, text: str) -> Iterator[Span]:
@@ -120,7 +125,7 @@ def _plain(escape: str) -> str:
     return html.unescape(escape) if escape.startswith("&") else ""
 
 
-def _in_header(name: str, value: str) -> Iterator[str]:
+def secrets_in_header(name: str, value: str) -> Iterator[str]:
     kind = name.lower()
     if kind in ("cookie", "set-cookie"):
         for cookie in value.split(";")[: None if kind == "cookie" else 1]:

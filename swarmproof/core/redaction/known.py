@@ -26,7 +26,7 @@ _MAX_VARIABLE_CHARS: Final = 100_000
 _MAX_VALUES: Final = 10_000
 _MAX_PARTS: Final = 500
 #: Shorter values, such as `5432` and `false`, are also parts of addresses and records.
-_MIN_DECLARED_CHARS: Final = 6
+MIN_DECLARED_CHARS: Final = 6
 #: Each of them costs one more search through the text.
 _MAX_REPEATED: Final = 200
 _MAX_CACHED_CHARS: Final = 1_000
@@ -145,7 +145,7 @@ def forms_of(value: str) -> set[str]:
 def remember_declared(value: str) -> None:
     """As `remember_secret`, for a value that is declared to be secret: even a word or a number is hidden."""
     remember_secret(value)
-    if len(value) >= _MIN_DECLARED_CHARS and HIDDEN not in value:
+    if len(value) >= MIN_DECLARED_CHARS and HIDDEN not in value:
         _add(dict.fromkeys(_spellings(value), (0, 0)))
 
 

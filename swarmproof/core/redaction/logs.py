@@ -10,12 +10,15 @@ from typing import BinaryIO, Final
 from swarmproof.core.redaction.known import find_all
 from swarmproof.core.redaction.names import is_distinctive, is_secret, may_be_secret
 from swarmproof.core.redaction.patterns import Span, hide
-from swarmproof.core.redaction.shared_logins import read_logins, secrets_in_logs
+from swarmproof.core.redaction.sent.folder import SENT_SECRETS
+from swarmproof.core.redaction.shared_logins import read_logins
 
 #: So much is read on each side of an excerpt, to recognize a secret that its edge cuts. A private key fits.
 MARGIN_BYTES: Final = 8 * 1024
 #: Replaces what a service wrote while logs are private.
 WITHHELD: Final = "not shown because logs are private"
+#: Replaces what a service wrote after a request whose secrets are unknown.
+UNSEARCHED: Final = "left out because not all requests could be searched for secrets"
 
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 # A line of a private key whose first line is out of reach.
@@ -41,7 +44,12 @@ def are_logs_private() -> bool:
 
 def quote_output(text: str) -> str:
     """What a message may show of the output of a service, step or container. Shorten it only afterwards."""
-    return WITHHELD if _are_private and text else redact_lines(text)
+    return text and (why_not_quoted() or redact_lines(text))
+
+
+def why_not_quoted() -> str:
+    """Return what replaces the latest output of a service, or "" if it may be quoted. It may wait for the load."""
+    return WITHHELD if _are_private else "" if SENT_SECRETS.catch_up() else UNSEARCHED
 
 
 def redact_lines(text: str) -> str:
@@ -60,6 +68,7 @@ def read_redacted(log: BinaryIO, start: int, end: int) -> str:
 def read_tail(log: BinaryIO, size_bytes: int, offset: int = 0) -> str:
     """As `read_redacted`, for at most the last `size_bytes` after `offset`."""
     end = log.seek(0, os.SEEK_END)
+    SENT_SECRETS.catch_up()
     return read_redacted(log, max(offset, end - size_bytes), end)
 
 
@@ -67,7 +76,10 @@ def _redact_part(before: str, part: str, after: str) -> str:
     read_logins()
     text = before + part + after
     low, high = accumulate((len(before), len(part)))
-    secrets = [*find_all(text), *_find_arguments(text), *secrets_in_logs.find(text)]
+    secrets = [*find_all(text), *_find_arguments(text)]
+    first = before.rfind("\n") + 1  # this search is slow, and needs no more context than whole lines
+    sent = SENT_SECRETS.find(text[first:high] + after.partition("\n")[0])
+    secrets += [(first + start, first + end) for start, end in sent]
     secrets += [key.span() for key in _KEY_LINE.finditer(text)]
     lines = [line for start, end in secrets for line in _LINE.finditer(text, max(low, start), min(high, end))]
     return hide(part, [(line.start() - low, line.end() - low) for line in lines])

@@ -10,19 +10,17 @@ import threading
 from pathlib import Path
 from typing import Final
 
-from swarmproof.core.redaction.known import forms_of, remember_recent
-from swarmproof.core.redaction.recent import RecentSecrets
+from swarmproof.core.redaction.known import remember_recent
+from swarmproof.core.redaction.sent.collector import SENT
 
 LOGINS_VARIABLE: Final = "SWARMPROOF_LOGINS_FILE"
-#: A script may make a new token for each connection. Further ones are hidden only by the process that uses them.
+#: A script may make a new token for each connection. Further ones are hidden only by their process, and in logs.
 _MAX_FILE_BYTES: Final = 16 << 20
 
 _lock: Final = threading.Lock()
 #: The supervisor's descriptor, which outlives the file's name, and how far it has read.
 _descriptor: int | None = None
 _offset = 0
-#: The credentials of failed requests. Elsewhere than in a log, a cookie's value may be a part of a request's name.
-secrets_in_logs: Final = RecentSecrets()
 
 
 def collect_logins(path: Path) -> None:
@@ -39,20 +37,15 @@ def collect_logins(path: Path) -> None:
 def remember_login(secret: str) -> None:
     """Hide it in this process, and in the supervisor if there is one."""
     if remember_recent(secret):
+        SENT.hide([secret])
         _share(secret)
 
 
-def hide_in_logs(secrets: list[str]) -> None:
-    """Have the supervisor hide them in the log lines that it quotes from now on."""
-    if secrets:
-        _share(secrets)
-
-
-def _share(entry: str | list[str]) -> None:
+def _share(secret: str) -> None:
     if path := os.environ.get(LOGINS_VARIABLE):
         with contextlib.suppress(OSError), open(os.open(path, os.O_WRONLY | os.O_APPEND), "ab", buffering=0) as file:
             if file.tell() < _MAX_FILE_BYTES:
-                file.write(json.dumps(entry).encode() + b"\n")
+                file.write(json.dumps(secret).encode() + b"\n")
 
 
 def read_logins() -> None:
@@ -65,7 +58,4 @@ def read_logins() -> None:
         _offset += data.rfind(b"\n") + 1
         for line in data.split(b"\n")[:-1]:
             with contextlib.suppress(ValueError):  # cut by a full disk
-                if isinstance(entry := json.loads(line), list):
-                    secrets_in_logs.add(form for secret in entry for form in forms_of(secret))
-                else:
-                    remember_recent(entry)
+                remember_recent(json.loads(line))

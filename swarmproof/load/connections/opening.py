@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import gevent
 from gevent.event import AsyncResult
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
@@ -70,6 +71,8 @@ def _shake_hands(sock: Any, tls: TlsFilter | None, session: Session, replies: li
     try:
         opening = session.opening()
         if opening:
+            if SENT.is_on:
+                SENT.note(bytes(opening))
             sock.sendall(tls.send(opening) if tls is not None else opening)
         while not session.ready:
             data = sock.recv(_HANDSHAKE_RECV_BYTES)

@@ -15,7 +15,7 @@ from typing import Any, Final
 from gevent import get_hub, getcurrent
 
 from swarmproof.core.redaction.credentials import Credentials
-from swarmproof.core.redaction.shared_logins import hide_in_logs
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchange
 from swarmproof.load.fleet.recording.observers import is_observing
 from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
@@ -220,7 +220,7 @@ class Journal:
         if step.captures or step.result.problems or step.result.notes or not step.is_optional:
             self.has_failure |= step.result.has_failed
             secrets = dict.fromkeys(secret for capture in step.captures for secret in capture.secrets())
-            hide_in_logs([secret for secret in secrets if secret not in self._secrets])
+            SENT.hide([secret for secret in secrets if secret not in self._secrets])
             self._secrets |= secrets
             self._ended.append(step)
         if not self._is_verbose:  # with -v, a login's reply waits until later requests show which part is the secret

@@ -16,6 +16,8 @@ from typing import Any, Final, cast
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.core.fleet_key import KEY_VARIABLE, key_environment
 from swarmproof.core.redaction import environment_for_children
+from swarmproof.core.redaction.logs import are_logs_private
+from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE, RELAY_VARIABLE, SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import LOGINS_VARIABLE, collect_logins
 from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopback, loopback_ports
 from swarmproof.load.fleet.joining.address import worker_command
@@ -131,6 +133,8 @@ class LocustFleet:
         guard: Guard,
         say: Callable[[str], None],
         commander_job: Callable[..., LoadJob] = LoadJob,
+        *,
+        has_services: bool = False,
     ) -> None:
         self.finished = threading.Event()
         self.lost_workers: list[str] = []
@@ -144,6 +148,10 @@ class LocustFleet:
         self._pod_losses: list[str] = []
         self._settings = run.nodes_dir.resolve() / "locust" / SETTINGS_NAME
         self._logins = self._settings.with_name("logins")
+        quotes_logs = (has_services or load.has_faults) and not are_logs_private()
+        # The secrets of a built-in scenario come from its options, and are known already.
+        has_script = not all(map(is_built_in, load.locustfiles))
+        self._digests = self._settings.with_name("digests") if quotes_logs and has_script else None
         launch = load.launch
         source = MAIN_JOB if launch.is_main_job else BUILT_IN if is_built_in(load.scenario) else USER_SCRIPT
         has_run_time = load.run_time_s is not None
@@ -165,6 +173,7 @@ class LocustFleet:
             load.warm_up_s,
             holds_last_stage=has_run_time and load.has_faults,
             portless_targets=load.portless_targets,
+            folder=os.path.abspath(load.folder),
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
@@ -189,6 +198,8 @@ class LocustFleet:
             names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
             if launch.expect_workers and key_environment():
                 supplies[SUPPLIES_VARIABLE] = json.dumps(self._supplies(job))
+            if self._digests and (load.pods or launch.expect_workers):
+                supplies[RELAY_VARIABLE] = "1"
             if load.pods:
                 self._pod_workers = self._in_pods(load.pods, names, job, port)
             else:
@@ -206,6 +217,8 @@ class LocustFleet:
         return NodeSpec(name, command, directory, self._environment | job_environment(job) | env | key)
 
     def _process(self, name: str, job: LoadJob, role: Sequence[str], **env: str) -> ChildProcess:
+        if self._digests:
+            env[FOLDER_VARIABLE] = str(self._digests)
         spec = self._spec(name, self._run.nodes_dir / name, job, role, **env)._replace(on_death=self._on_end)
         # The plan's variables may affect imports, and a master or worker must show its role in `ps`.
         guard = self._guard if role or self._load.env else cast(Guard, SpareFirst(self._guard))
@@ -252,6 +265,10 @@ class LocustFleet:
         """Start all processes. Errors: TargetError."""
         self._guard.write_secret(self._logins, "")
         collect_logins(self._logins)
+        if self._digests:
+            self._guard.protect(self._digests)
+            self._digests.mkdir(0o700, exist_ok=True)
+        SENT_SECRETS.follow(self._digests)
         self.commander.start()
         for worker in self._all_workers:
             worker.start()

@@ -114,7 +114,7 @@ def _run_locust(request: RunRequest, options: TryOptions, supervisor: Supervisor
     )
     job = partial(TryJob, commands_pipe=str(pipe), **options._asdict())
     load = describe_load(request, request.resolved.scenario, supervisor.targets)
-    fleet = LocustFleet(run, load, supervisor.guard, printer.say, job)
+    fleet = LocustFleet(run, load, supervisor.guard, printer.say, job, has_services=bool(supervisor.targets))
     reads = ReadPhase(run, supervisor, fleet)
     output = fleet.output = StepOutput(fleet.commander.log_path, pipe, printer, is_verbose=options.is_verbose)
     traffic = watch_if_needed(supervisor, fleet.processes, may_stray=True)

@@ -4,6 +4,7 @@ import time
 from collections.abc import Mapping
 from typing import Final
 
+from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.records.examples.logs import append_example_log
 from swarmproof.records.examples.stored import ExampleReader
@@ -30,7 +31,7 @@ class ExampleLogWriter:
         began_s = time.thread_time()
         for example in self._reader.read()[self._done :]:
             at_ns, ids = example.at_ns, [value for name, value in example.exchange.ids if name != "id"]
-            if not is_last and time.monotonic_ns() < at_ns + AFTER_REPLY_NS:
+            if not is_last and min(time.monotonic_ns(), SENT_SECRETS.known_until_ns()) < at_ns + AFTER_REPLY_NS:
                 break
             self._done += 1
             for service, log in logs.items():

@@ -7,7 +7,8 @@ from itertools import accumulate
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from swarmproof.core.redaction.logs import read_redacted
+from swarmproof.core.redaction.logs import UNSEARCHED, read_redacted
+from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.fault_logs import LogLine
 from swarmproof.report.numbers import some
@@ -110,11 +111,13 @@ class LogIndex:
         return size if newline < 0 and start else start + newline + 1
 
     def _decoded(self, log: BinaryIO, start: int, lines: list[bytes]) -> list[LogLine]:
-        text = read_redacted(log, start, start + sum(map(len, lines))) if lines else ""
-        return [
-            LogLine(self._times_ns[bisect_left(self._sizes, start + end)], _shortened(line))
-            for end, line in zip(accumulate(map(len, lines)), text.split("\n"), strict=False)
-        ]
+        times_ns = [self._times_ns[bisect_left(self._sizes, start + end)] for end in accumulate(map(len, lines))]
+        count = bisect_right(times_ns, SENT_SECRETS.known_until_ns()) if lines else 0
+        texts = read_redacted(log, start, start + sum(map(len, lines[:count]))).split("\n")[:count] if count else []
+        quoted = [LogLine(at_ns, _shortened(text)) for at_ns, text in zip(times_ns, texts, strict=False)]
+        if count < len(lines):
+            quoted.append(LogLine(None, f"{some(len(lines) - count, 'line')} {UNSEARCHED}"))
+        return quoted
 
 
 def _whole_lines(log: BinaryIO, start: int, end: int) -> tuple[int, list[bytes]]:

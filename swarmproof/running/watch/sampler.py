@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 from swarmproof.core.redaction.logs import WITHHELD, are_logs_private
+from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
 from swarmproof.records.run.fault_logs import FAULT_LOGS, Excerpt, LogLine, write_excerpts
 from swarmproof.records.run.faults import FaultRecord
@@ -61,9 +62,9 @@ class _Service:
     def excerpt(self, fault: FaultRecord, now_ns: int) -> Excerpt:
         if are_logs_private():
             return Excerpt(self.node.name, str(self.log.path), [], [LogLine(None, WITHHELD)], [])
-        log, end_ns = self.log, _end_ns(fault) or now_ns
-        before, during = log.lines(None, fault.requested_ns), log.lines(fault.requested_ns, end_ns)
-        return Excerpt(self.node.name, str(log.path), before, during, log.lines(end_ns, end_ns + AFTER_HEAL_NS))
+        log, start_ns, end_ns = self.log, min(fault.requested_ns, now_ns), min(_end_ns(fault) or now_ns, now_ns)
+        after = log.lines(end_ns, min(end_ns + AFTER_HEAL_NS, now_ns))
+        return Excerpt(self.node.name, str(log.path), log.lines(None, start_ns), log.lines(start_ns, end_ns), after)
 
 
 def _end_ns(fault: FaultRecord) -> int | None:
@@ -133,22 +134,25 @@ class Sampler:
                     held.clear()
                 else:
                     idle_ns = sample.to_ns
+            if is_last:
+                SENT_SECRETS.catch_up(is_after_load=True)
             if is_last or time.monotonic() >= excerpts_due:
+                now_ns = time.monotonic_ns() if is_last else SENT_SECRETS.settled_ns()
                 began = time.thread_time()
-                self._write(FAULT_LOGS, lambda: self._write_excerpts(run, faults))
+                self._write(FAULT_LOGS, partial(self._write_excerpts, run, faults, now_ns))
                 excerpts_due = time.monotonic() + max(SAMPLE_S, (time.thread_time() - began) / EXCERPT_CPU_SHARE)
             if not are_logs_private():
                 logs = {name: service.log for name, service in self._services.items()}
                 self._write(EXAMPLE_LOGS_JSONL, partial(examples.write, logs, is_last=is_last))
 
-    def _write_excerpts(self, run: RunDirectory, faults: dict[int, FaultRecord]) -> None:
-        """`faults`: those whose excerpts can still change."""
+    def _write_excerpts(self, run: RunDirectory, faults: dict[int, FaultRecord], now_ns: int) -> None:
+        """`faults`: those whose excerpts can still change. Lines after `now_ns` wait for the next call."""
         while self._changed_faults:
             if (fault := self._changed_faults.popleft()).id <= MAX_FAULTS_WITH_LOGS:
                 faults[fault.id] = fault
-        now_ns = time.monotonic_ns()
+        known_ns = min(now_ns, SENT_SECRETS.known_until_ns())
         for fault in list(faults.values()):
-            if now_ns > (_end_ns(fault) or now_ns) + AFTER_HEAL_NS:
+            if known_ns > (_end_ns(fault) or now_ns) + AFTER_HEAL_NS:
                 del faults[fault.id]
             write_excerpts(run, fault.id, [service.excerpt(fault, now_ns) for service in self._services.values()])
 

@@ -11,7 +11,12 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.core.redaction.logs import WITHHELD, are_logs_private, quote_output, read_tail
+from swarmproof.core.redaction.logs import (
+    quote_output,
+    read_tail,
+    redact_lines,
+    why_not_quoted,
+)
 from swarmproof.targets.runtime.ending import is_hangup_ignored
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
@@ -57,9 +62,9 @@ def last_lines(path: Path, offset: int, count: int) -> list[str]:
 
 def describe_log(path: Path, lines: Sequence[str]) -> str:
     """The log's path and last lines, for the end of a message. Several lines stay apart, as in a traceback."""
-    if are_logs_private():
-        return f"its log ({path}) is {WITHHELD}"
-    lines = [line.rstrip()[:QUOTED_CHARS] for line in quote_output("\n".join(lines)).split("\n") if line.strip()]
+    if reason := why_not_quoted():
+        return f"its log ({path}) is {reason}"
+    lines = [line.rstrip()[:QUOTED_CHARS] for line in redact_lines("\n".join(lines)).split("\n") if line.strip()]
     if len(lines) > 1:
         return "\n    ".join([f"its log ({path}) ends with:", *lines])
     return f"its log ends with: {lines[0]} ({path})" if lines else f"its log is empty ({path})"

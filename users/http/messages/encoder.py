@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import BadUrl
 from swarmproof.users.http.ids import end_of_head, remember, url_tag
@@ -170,6 +171,12 @@ class Encoder:
     def assemble(self, method: str, url: str, address: Address, target: bytes, fields: Fields) -> Template:
         """Make a template of parts that have been checked."""
         template = Template(method, url, address, b"", fields)
+        if SENT.is_on:
+            if hash(fields.lines) not in SENT.seen:
+                SENT.note(fields.lines)
+            # A query repeats more often without its path.
+            if "=" in url and hash(query := target if ";" in url else target.partition(b"?")[2]) not in SENT.seen:
+                SENT.note(query)
         template.tag = url_tag(target)
         if self._through_proxy and not address.tls:
             target = address.origin.encode("latin-1") + target
@@ -179,6 +186,8 @@ class Encoder:
     def write(self, template: Template, payload: bytes, cookies: Cookies, request_id: int) -> bytes:
         """The whole request."""
         head, fields = template.lines, template.fields
+        if payload and SENT.is_on:
+            SENT.note(payload)
         if fields.is_chunked:
             payload = in_chunks(payload)
         elif payload or template.tells_length:

@@ -8,7 +8,7 @@ import logging
 from time import monotonic_ns, thread_time_ns
 from typing import Any, Final
 
-from swarmproof.core.redaction.shared_logins import hide_in_logs
+from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.exchanges import HEX_DIGITS, RawExchange
 from swarmproof.load.fleet.recording.name_limit import renamed_error
@@ -108,7 +108,7 @@ class FailureExamples:
         raw.error = str(renamed_error(raw.error, name, row_name))
         if self._selection.admits(operation, raw.status, raw.error[:LINE_CHARS], str(raw.reply()[:REPLY_CHARS])):
             credentials = raw.credentials()
-            hide_in_logs(credentials.values)
+            SENT.hide(credentials.values)
             is_timed = isinstance(took_ms, int | float) and 0 <= took_ms * NS_PER_MS < at_ns
             took_ns, exchange = int(took_ms * NS_PER_MS) if is_timed else 0, raw.redacted(credentials)
             self._new.append(

@@ -7,6 +7,7 @@ from locust import events
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
 from swarmproof.core.redaction.messages import declared_secrets
 from swarmproof.core.redaction.shared_logins import remember_login
+from swarmproof.load.fleet.distributed.sent_secrets import collect_sent_secrets
 from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
@@ -20,6 +21,7 @@ _parser: Any = None
 def redact_locust_output() -> None:
     """Start redacting Locust's output. Call it once, before Locust fires `init`."""
     remember_process()
+    collect_sent_secrets()
     filter_errors(redact)
     events.init_command_line_parser.add_listener(_keep_parser)
     # Before the locustfile's listeners, which may print.

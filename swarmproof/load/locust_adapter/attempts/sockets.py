@@ -4,6 +4,7 @@ That covers aiohttp, asynchronous httpx, urllib3-future and hand-written clients
 only noticed.
 """
 
+import functools
 import re
 import socket
 import ssl
@@ -11,7 +12,13 @@ from typing import Any, Final
 
 import gevent.socket
 
-from swarmproof.load.locust_adapter.connections.tls_sockets import observe_tls_reads, observe_tls_writes
+from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.load.locust_adapter.connections.sent_data import note_write
+from swarmproof.load.locust_adapter.connections.tls_sockets import (
+    observe_tls_reads,
+    observe_tls_writes,
+    wrap_tls_writes,
+)
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.records.tracking.call_log import CallLog, current_log
 from swarmproof.records.tracking.call_outcomes import READING
@@ -26,6 +33,8 @@ _ALPN: Final = "selected_alpn_protocol"
 _STATUS: Final = re.compile(rb"(?:^|\r\n\r\n)HTTP/1\.[01] ([2-5]\d\d)")
 _LOCATION: Final = re.compile(rb"\r\nlocation:[ \t]*([^\r]*)", re.IGNORECASE)
 _UPGRADE: Final = re.compile(rb"\r\nupgrade:[ \t]*websocket", re.IGNORECASE)
+
+_is_observing = False
 
 
 def _head_of(data: Any) -> bytes:
@@ -91,8 +100,11 @@ def _after_send(sock: Any, data: Any, count: int) -> None:
 
 def _sending(original: Function) -> Function:
     def send(sock: Any, data: Any, *arguments: Any, **named: Any) -> Any:
+        if SENT.is_on:
+            note_write(sock, data)
         count = original(sock, data, *arguments, **named)
-        _after_send(sock, data, count)
+        if _is_observing:
+            _after_send(sock, data, count)
         return count
 
     return send
@@ -100,8 +112,11 @@ def _sending(original: Function) -> Function:
 
 def _sending_parts(original: Function) -> Function:
     def sendmsg(sock: Any, buffers: Any, *arguments: Any, **named: Any) -> Any:
-        count = original(sock, parts := list(buffers), *arguments, **named)
-        if count and (log := current_log()) and not log.is_covered:
+        parts = list(buffers)
+        if SENT.is_on:
+            note_write(sock, b"".join(parts))
+        count = original(sock, parts, *arguments, **named)
+        if _is_observing and count and (log := current_log()) and not log.is_covered:
             _sent(log, sock, b"".join(map(_head_of, parts))[:count])
         return count
 
@@ -127,14 +142,24 @@ def _connecting(original: Function) -> Function:
     return connect
 
 
+@functools.cache
+def wrap_writes() -> None:
+    """The search for secrets needs only these."""
+    wrap(gevent.socket.socket, "send", _sending)
+    if hasattr(gevent.socket.socket, "sendmsg"):
+        wrap(gevent.socket.socket, "sendmsg", _sending_parts)
+    wrap(ssl.SSLObject, "write", _sending)  # asyncio's TLS
+    wrap_tls_writes()
+
+
 def observe_sockets() -> None:
     """Call it once in a process. The other methods of these classes call these."""
+    global _is_observing
+    _is_observing = True
+    wrap_writes()
     for owner, make, names in (
-        (gevent.socket.socket, _sending, ("send",)),
-        (gevent.socket.socket, _sending_parts, ("sendmsg",)),
         (gevent.socket.socket, _receiving, ("recv", "recv_into")),
         (gevent.socket.socket, _connecting, ("connect", "connect_ex")),
-        (ssl.SSLObject, _sending, ("write",)),  # asyncio's TLS
         (ssl.SSLObject, _receiving, ("read",)),
     ):
         for name in names:

@@ -19,6 +19,8 @@ from typing import Any, Final
 
 import gevent.ssl
 
+from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.load.locust_adapter.connections.sent_data import note_write
 from swarmproof.load.locust_adapter.patches import Function, wrap
 
 _read_observers: Final[list[Function]] = []
@@ -93,6 +95,8 @@ def raising_tls_resets() -> Iterator[None]:
 
 def _writing(original: Function) -> Function:
     def write(sock: Any, data: Any, *arguments: Any, **named: Any) -> Any:
+        if SENT.is_on:
+            note_write(sock, data)
         try:
             count = original(sock, data, *arguments, **named)
         except OSError as error:
@@ -106,19 +110,19 @@ def _writing(original: Function) -> Function:
 
 
 @functools.cache
-def _wrap_writes() -> None:
+def wrap_tls_writes() -> None:
     for name in ("send", "write"):
         wrap(gevent.ssl.SSLSocket, name, _writing)
 
 
 def observe_tls_writes(observer: Function) -> None:
     """Call `observer(socket, data, count)` after each write."""
-    _wrap_writes()
+    wrap_tls_writes()
     _write_observers.append(observer)
 
 
 def isolate_tls_failures() -> None:
     """Let a failed write affect only its connection. Python 3.11 clears the queue by itself."""
     if sys.version_info >= (3, 12):
-        _wrap_writes()
+        wrap_tls_writes()
         _wrap_reads()  # a read writes an alert when the connection has ended
