@@ -2,7 +2,7 @@
 
 from locust import MarkovTaskSet, transition, transitions
 
-from swarmproof.load.locust_adapter.task_walk import _tasks_of
+from swarmproof.load.locust_adapter import task_walk
 
 
 def test_a_transition_with_no_weight_is_not_taken() -> None:
@@ -16,4 +16,4 @@ def test_a_transition_with_no_weight_is_not_taken() -> None:
         @transition("start")
         def erase(self) -> None: ...
 
-    assert _tasks_of(Chain) == [Chain.start, Chain.read]
+    assert task_walk._tasks_of(Chain) == [Chain.start, Chain.read]

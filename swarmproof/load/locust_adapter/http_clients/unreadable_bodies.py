@@ -37,7 +37,7 @@ def _with_expected_errors(read: Function) -> Function:
         except Exception:
             # Locust reports this error. With 2.7, a script that then looks at the text would raise another.
             if "content-encoding" not in response.headers:
-                response._cached_content = bytes(response._response._body_buffer)
+                response._cached_content = bytes(response.stream._body_buffer)
             raise
 
     return content
