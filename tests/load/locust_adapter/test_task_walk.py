@@ -1,8 +1,9 @@
 """`swarmproof try` visits only the tasks that a load can reach."""
 
-from locust import MarkovTaskSet, transition, transitions
+from locust import MarkovTaskSet, User, transition, transitions
+from locust.env import Environment
 
-from swarmproof.load.locust_adapter import task_walk
+from swarmproof.load.locust_adapter.task_walk import TaskWalk
 
 
 def test_a_transition_with_no_weight_is_not_taken() -> None:
@@ -16,4 +17,7 @@ def test_a_transition_with_no_weight_is_not_taken() -> None:
         @transition("start")
         def erase(self) -> None: ...
 
-    assert task_walk._tasks_of(Chain) == [Chain.start, Chain.read]
+    class Reader(User):
+        tasks = (Chain,)
+
+    assert TaskWalk(Reader, "", None).names(Reader(Environment())) == ["Chain.start", "Chain.read"]
