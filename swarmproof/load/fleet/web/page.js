@@ -74,8 +74,8 @@ function tables() {
       fault.pending ? "in progress" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
       seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
       seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault injected yet");
-  table("failures", ["Count", "Operation", "Reason"], (data.failures ?? []).map(([number, operation, text]) => [grouped(number), operation, text]),
-    data.failures ? "no failures" : "counting …");
+  table("failures", ["Count", "Operation", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
+    data.is_counting_failures ? "counting …" : "no failures");
   const apart = data.standing.checks.filter(([, says]) => says === "not applicable").map(([name]) => name);
   const checks = data.standing.checks.filter(([name]) => !apart.includes(name)).map(([name, says, because, kind]) => [name, { badge: kind, text: says }, because]);
   if (apart.length) checks.push([apart.join(", "), { badge: "plain", text: "not applicable" }, ""]);
