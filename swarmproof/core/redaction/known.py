@@ -168,7 +168,19 @@ def _spellings(value: str) -> set[str]:
     in_markup = {html.escape(value), html.escape(value, quote=False)}
     # An error may be quoted in another, and `redact_bytes` reads each byte as a character.
     twice = {_as_json(_as_json(value)), repr(repr(value)[1:-1])[1:-1]}
-    return {value, *in_urls, *escaped, *quoted, *in_markup, *twice, raw.decode("latin-1")}
+    return {value, *in_urls, *escaped, *quoted, *in_markup, *twice, *in_other_charsets(value)}
+
+
+def in_other_charsets(value: str) -> set[str]:
+    """Return how a value looks after a service has written or read it in ASCII, Latin-1 or Windows-1252."""
+    if value.isascii():
+        return set()
+    forms = {ascii(value)[1:-1]}
+    for charset in ("ascii", "latin-1", "cp1252"):
+        written = value.encode(charset, "replace")
+        forms |= {written.decode(errors="replace"), written.decode("latin-1")}
+        forms.add(value.encode(errors="replace").decode(charset, "replace"))
+    return forms
 
 
 def _as_json(value: str) -> str:

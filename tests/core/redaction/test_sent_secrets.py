@@ -13,8 +13,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import UNSEARCHED, quote_output
 from swarmproof.core.redaction.sent import collector, digests, folder
+from swarmproof.core.redaction.sent.digests import DigestTable, digests_of
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS, DigestFile
 from swarmproof.core.redaction.sent.scanner import Scanner
 from swarmproof.running.watch.log_index import LogIndex
@@ -122,3 +124,11 @@ SYNTAX = st.sampled_from([b"token", b"Cookie", b'; name="pw"', b"\r\n", b"%22", 
 def test_no_request_hides_the_next_from_the_search(garbage, form):
     steps = Scanner().scan([b"".join(garbage), FORMATS[form](KEY).encode()])
     assert KEY in [secret for found in steps for secret in found]
+
+
+@pytest.mark.parametrize("umlaut", ["\ufffd", "?", "Ã¼", "\\xfc", "%FC", "\\xc3\\xbc", "\\u00fc", "&uuml;"])
+def test_a_secret_is_found_in_another_charset(umlaut):
+    secret, quoted = "Sommergrün2026!", f"Sommergr{umlaut}n2026!"
+    (table := DigestTable()).add(digests_of(secret))
+    for find in table.find, Credentials([secret]).find:
+        assert {at for span in find(f"({quoted})") for at in range(*span)} == set(range(1, len(quoted) + 1))

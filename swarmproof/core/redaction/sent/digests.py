@@ -11,7 +11,7 @@ from typing import Final
 from urllib.parse import unquote
 
 from swarmproof.core.redaction.credentials import find_in_escaped, occurrences_of
-from swarmproof.core.redaction.known import MIN_DECLARED_CHARS
+from swarmproof.core.redaction.known import MIN_DECLARED_CHARS, in_other_charsets
 from swarmproof.core.redaction.names import looks_random
 from swarmproof.core.redaction.patterns import Span
 from swarmproof.core.redaction.pieces import MIN_FRAGMENT_CHARS
@@ -57,7 +57,8 @@ def _forms_of(secret: str) -> set[str]:
     """The parts that a service may log alone, and the spellings that the search does not undo."""
     plain = unquote(secret)
     spellings = plain.replace(" ", "+"), secret.replace("'", "''"), secret.replace('"', '""'), json.dumps(secret)[1:-1]
-    return {plain, *spellings, *secret.splitlines(), *filter(looks_random, _TOKEN.findall(plain))}
+    parts = *secret.splitlines(), *filter(looks_random, _TOKEN.findall(plain))
+    return {plain, *spellings, *in_other_charsets(plain), *parts}
 
 
 class DigestTable:
