@@ -224,6 +224,17 @@ class Availability(Timeline):
         give_way()
         return self._active[bisect_left(self._active, first) : bisect_left(self._active, stop)]
 
+    def possible_hangs(self) -> Iterator[tuple[float, float]]:
+        """Yield the longest hang that each wait in or right after a long stall may have belonged to."""
+        held_up = set(self.held_up)
+        for wait in (*held_up, *self.waits):
+            since_s = max(self.successes.before(wait.sent_s) - GAP_S, wait.sent_s - HANGS_S)
+            begins_s = [
+                max(stall.begin_s, since_s - stall.longest_s) for stall in self.stalls.long(since_s, wait.sent_s)
+            ]
+            if begins_s or wait in held_up or self.stalls.long(wait.first_s, wait.last_s):
+                yield min([wait.sent_s, *begins_s]), min(wait.ended_s, self.successes.after(wait.last_s))
+
     def caught_up_s(self, at_s: float) -> float:
         """Return from when on successes were answered after this moment: the generator may have been stalled then."""
         return max(
@@ -330,7 +341,7 @@ class Availability(Timeline):
                 yield Burst(Ending.ABANDONED, burst.requests, cutoff_s, cutoff_s, *sent_s)
 
     def _since_stalls(self, bursts: Iterable[Burst], stalled_s: float) -> Iterator[Burst]:
-        """Date requests from the end of a stall that met them before they were overdue, and fill `held_up`.
+        """Shorten each wait by the stalls that met it before it was overdue, and fill `held_up`.
 
         A failure is left out if the stall may have made it a timeout, and the name worked afterwards.
         """
@@ -357,7 +368,7 @@ class Availability(Timeline):
         for stall in self.stalls.within(sent_s, ended_s):
             if stall.begin_s <= since_s + stalled_s:
                 since_s = min(stall.end_s, ended_s)
-        return min(since_s, sent_s + stalled_s + self.stalls.delay_s(sent_s, ended_s))
+        return min(since_s, sent_s + self.stalls.delay_s(sent_s, ended_s))
 
     def _was_overdue(self, burst: Burst, stalled_s: float) -> bool:
         """Whether requests had waited for longer than replies take when their users were stopped."""

@@ -54,7 +54,8 @@ function faultLanes() {
 
 function failureLane(series) {
   const outages = data.outages.map(([from, to]) => {
-    const length = to - from < 1 ? duration(1000 * (to - from)) : `${(to - from).toFixed(1)} s`;
+    const bound = data.stalls.some(([begin, end]) => begin === to || end === from) ? "≥ " : "";
+    const length = bound + (to - from < 1 ? duration(1000 * (to - from)) : `${(to - from).toFixed(1)} s`);
     return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
   });
   // One failure among thousands of successes has no height in the panel of requests.

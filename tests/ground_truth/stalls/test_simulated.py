@@ -138,6 +138,18 @@ def test_a_hang_that_a_stall_mostly_hides_meets_no_limit():
     assert held(Stalling(0, (10, 11)).breaks("hangs", 10, 11.8).busy().case("recovery<1.5s")) == [None]
 
 
+@pytest.mark.parametrize("how", ["fails", "hangs"])
+@pytest.mark.parametrize("took_s", [0.02, 0.25])
+def test_an_outage_whose_edges_lie_in_stalls_meets_no_shorter_limit(how, took_s):
+    class LikeLocusts(Stalling):
+        def _send(self, name, at_s, took_s):
+            return super()._send(name, self.awake_s(at_s), took_s)
+
+    for seed in SEEDS:
+        world = LikeLocusts(seed, (10, 11), (12, 13), end_s=16).breaks(how, 10.1, 12.9).busy(took_s)
+        assert held(world.case("recovery<2.7s", "recovery<4s")) == [None, True], seed
+
+
 def test_constant_short_stalls_of_one_worker_hide_no_outage():
     case = Stalling(0).breaks("hangs", 10, 15).busy().case("recovery<3s", "max<3s")
     case.latency.evidence.stalls.record(Stall(1000, 1031, 0.3))

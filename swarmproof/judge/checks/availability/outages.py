@@ -362,20 +362,22 @@ def stall_in_recovery(case: Case) -> Message | None:
         (impact.begin_s, max(impact.begin_s + (impact.recovery_s or 0), impact.resumed_s)) for impact in case.impacts
     ]
     periods += [(outage.begin_s, outage.end_s) for outage in case.unplanned_outages]
-    stalls = [stall for period in periods for stall in case.outages.requests.latency.evidence.stalls.long(*period)]
-    longest_s = max((stall.longest_s for stall in stalls), default=0.0)
-    return Message(f"the generator stalled for {longest_s:.2f} s meanwhile", REPEAT_WITHOUT_STALLS) if stalls else None
+    stalls = {stall for period in periods for stall in case.outages.requests.latency.evidence.stalls.long(*period)}
+    total_s = sum(stall.length_s for stall in stalls)
+    return Message(f"the generator stalled for {total_s:.2f} s meanwhile", REPEAT_WITHOUT_STALLS) if stalls else None
 
 
 def _hangs_in_stalls(case: Case) -> Iterator[tuple[float, Message]]:
-    """Yield the waits that would count as outages, had the generator not stalled in them."""
+    """Yield the hangs that stalls may have kept from being found. One that spans a fault counts as two."""
     requests = case.outages.requests
     for members in requests.subjects.values() if requests.latency.evidence.stalls.long(requests.warm_s) else ():
-        for wait in requests.timeline(members).held_up:
-            if (length_s := wait.last_s - wait.first_s) >= HANGS_S and wait.last_s > requests.warm_s:
-                from_s = max(case.seconds(_ns(wait.first_s)), 0)
-                text = f"requests waited for {length_s:.1f} s (from {from_s:.0f} s), but the generator stalled then"
-                yield length_s, Message(text, REPEAT_WITHOUT_STALLS)
+        for first_s, end_s in requests.timeline(members).possible_hangs():
+            begin_s = min(
+                (impact.begin_s for impact in case.impacts if first_s < impact.begin_s < end_s), default=first_s
+            )
+            if (length_s := max(end_s - begin_s, begin_s - first_s)) >= HANGS_S and end_s > requests.warm_s:
+                hang = f"a hang of up to {length_s:.1f} s (from {max(case.seconds(_ns(first_s)), 0):.0f} s)"
+                yield length_s, Message(f"the generator stalled, which may have hidden {hang}", REPEAT_WITHOUT_STALLS)
 
 
 def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, Message]]:
@@ -404,6 +406,12 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         step = "" if is_expected else f"if it is expected, add --tolerate 'outages{{{name}}}'"
         if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
             step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
+        elif (
+            incident.is_suspicion
+            and case.latency
+            and case.latency.evidence.stalls.long(incident.begin_s, incident.end_s)
+        ):
+            text, step = f"{text} or a stall of the generator", REPEAT_WITHOUT_STALLS
         yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)
 
 
