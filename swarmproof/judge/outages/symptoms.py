@@ -156,16 +156,19 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
         earlier = line.usual_times(first - _AROUND_S, first + 1)
         is_proven = _is_long(wait, earlier, patience_s, has_resumed=has_resumed)
         if not is_proven:
-            if earlier.total >= _ENOUGH_SAMPLES and is_last_proven is None and wait.last_s < line.end_s + HANGS_S:
+            held = line.histogram(first, stop).above(wait.took_s * US_PER_S / 2).total
+            # A few slow replies set the p99 of a short run. They do not make it usual that several users wait longer.
+            is_shared = held >= MIN_FAILURES and wait.took_s >= STALL_FACTOR * earlier.percentile_us(99) / US_PER_S
+            is_usual = earlier.total >= _ENOUGH_SAMPLES and is_last_proven is None and not is_shared
+            if is_usual and wait.last_s < line.end_s + HANGS_S:
                 continue
             others = merge([earlier, line.usual_times(stop, stop + _AROUND_S)])
             # Several hangs are each other's p99, so the first must not make the next look usual.
             is_rare = wait.took_s >= HANG_FACTOR * others.percentile_us(90) / US_PER_S
-            if not is_rare or (resumed_s < math.inf and others.total < _LEAST_SAMPLES):
+            if not (is_rare or is_shared) or (resumed_s < math.inf and others.total < _LEAST_SAMPLES):
                 continue
             is_proven = bool(is_last_proven) or _is_long(wait, others, patience_s, has_resumed=has_resumed)
-            is_alone = line.histogram(first, stop).above(wait.took_s * US_PER_S / 2).total < 2
-            if not is_proven and has_resumed and is_alone and line.latency.outcomes(None, first + 1, stop - 2)[0]:
+            if not is_proven and has_resumed and held < 2 and line.latency.outcomes(None, first + 1, stop - 2)[0]:
                 continue  # one slow request, while other names worked
         is_last_proven = is_proven
         yield (wait.first_s, wait.last_s), is_proven

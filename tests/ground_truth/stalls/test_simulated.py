@@ -134,6 +134,14 @@ def test_a_stall_in_the_baseline_does_not_make_a_hang_look_usual():
     assert held(world.case("recovery<1.5s")) == [False]
 
 
+@pytest.mark.parametrize(("hang_s", "expected"), [(0, {True}), (2.3, {None, False})])
+def test_a_few_slow_replies_do_not_make_a_hang_look_usual(hang_s, expected):
+    world = Stalling(0, end_s=11).breaks("hangs", 6, 6 + hang_s).busy()
+    for _ in range(6):
+        world.recorder.record(f"GET /{world.rng.choice('ab')}", world.ns(2), world.ns(2), world.ns(2.3))
+    assert held(world.case("recovery<1.5s"))[0] in expected
+
+
 def test_a_hang_that_a_stall_mostly_hides_meets_no_limit():
     assert held(Stalling(0, (10, 11)).breaks("hangs", 10, 11.8).busy().case("recovery<1.5s")) == [None]
 
