@@ -30,7 +30,7 @@ from hypothesis import HealthCheck, settings
 from swarmproof.core.details import DETAILS_VARIABLE, ask_for_details
 from swarmproof.core.redaction.known import forget
 from swarmproof.records.tracking.call_log import LISTENERS
-from tests.support import components, jobs, pacing, performance, resume
+from tests.support import components, cpu_times, jobs, pacing, performance, resume
 
 pytest.register_assert_rewrite("tests.ground_truth.expected")  # so that failed comparisons show their values
 
@@ -137,6 +137,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in [name for name in os.environ if name.startswith("PYTHON")]:
         del os.environ[name]
     ask_for_details()  # many tests read the lines of single checks; see `without_details`
+    cpu_times.begin(config)
     pacing.begin(config)
     performance.begin(config)
     resume.begin(config)

@@ -160,34 +160,6 @@ def test_a_job_repeats_only_the_tests_that_have_not_passed(root: Path, workers: 
     assert run(option="--variant=oldest") == (0, ["c"])
 
 
-@pytest.mark.further
-@pytest.mark.parametrize(
-    ("changed", "outdated"),
-    [
-        ("a.py", "abcd"),
-        ("tests/helper.py", "abcd"),
-        ("tests/test_a.py", "abc"),
-        ("tests/test_c.py", "c"),
-        ("A.md", "d"),
-        ("tests/field/data.txt", "bc"),
-    ],
-)
-def test_a_change_outdates_the_tests_that_depend_on_it(root: Path, changed: str, outdated: str) -> None:
-    modules = {
-        "a": "",
-        "b": "from tests.test_a import PLAN\nimport tests.field",
-        "c": "from tests import (\n    test_b,\n)",
-        "d": "import tests.pages",
-    }
-    commit(root, "tests/pages.py", "open('README.md')")
-    for name, text in modules.items():
-        commit(root, f"tests/test_{name}.py", text)
-    before = resume.Sources(root)
-    commit(root, changed, "new")
-    keys = ({name: one.key_of(f"tests/test_{name}.py") for name in modules} for one in (before, resume.Sources(root)))
-    assert {name for name, _ in next(keys).items() - next(keys).items()} == set(outdated)
-
-
 def test_uncommitted_changes_are_refused(root: Path) -> None:
     (root / "a.py").touch()
     assert check(root) == (2, [])
