@@ -382,6 +382,7 @@ MEASURED = (
     "benchmarks.http_traffic",
     "benchmarks.http_traffic.paired",
     "benchmarks.http_traffic.punctual",
+    "benchmarks.web_pages",
     "benchmarks.grpc_calls",
     "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",
