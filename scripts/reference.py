@@ -382,12 +382,13 @@ def _registered() -> list[tuple[str, Any, str]]:
     """What all scenarios add to Locust's parser, from a process of its own: importing them patches this one."""
     program = """
 import json, pathlib
-from locust.argument_parser import get_empty_argument_parser, get_parser, setup_parser_arguments
+from locust import argument_parser
+from locust.argument_parser import get_empty_argument_parser, get_parser
 from locust.util.load_locustfile import load_locustfile
 for path in sorted(pathlib.Path("locustfiles").glob("[a-z]*.py")):
     load_locustfile(str(path))
 of_locust = get_empty_argument_parser(default_config_files=[])
-setup_parser_arguments(of_locust)
+argument_parser.setup_parser_arguments(of_locust)  # by now without the options that ours replace
 known = {option for action in of_locust._actions for option in action.option_strings}
 actions = get_parser(default_config_files=[])._actions
 added = [action for action in actions if action.option_strings and not known & {*action.option_strings}]

@@ -382,7 +382,7 @@ MEASURED = (
     "benchmarks.http_traffic",
     "benchmarks.http_traffic.paired",
     "benchmarks.http_traffic.punctual",
-    "benchmarks.web_pages",
+    "benchmarks.web_pages --rounds 2",
     "benchmarks.grpc_calls",
     "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",

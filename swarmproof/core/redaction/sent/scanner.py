@@ -42,7 +42,7 @@ _VALUE: Final = (
 _PARTS: Final = re.compile(r"""(["']?) *([:=])\s*(.*)""", re.DOTALL)
 _END_OF_WORD: Final = re.compile(r"""[\s;,"'\\<?)}]""")
 _FORM_PART: Final = re.compile(rb'; name="([^"\r\n]{1,100})"[^\r\n]*+\r\n(?>[^\r\n]++\r\n){0,3}\r\n')
-_ELEMENT: Final = re.compile(rb">(?:<!\[CDATA\[([^\n]{1,4096}?)\]\]>|([^<>]++))</(?:\w++:)?+([\w.-]++)")
+_ELEMENT: Final = re.compile(rb">(?:<!\[CDATA\[([^\n]{1,4096}?)\]\]>|([^<>]++))</(?>\w++:)?+([\w.-]++)")
 _URL_PASSWORD: Final = re.compile(rb'://[^\s/:@"]*+:([^\s/@"]++)@')
 _QUOTED_SEPARATOR: Final = re.compile(rb"%(?:22|3[dD]|40)")
 _JSON_ESCAPE: Final = re.compile(rb'\\(["\\])')
