@@ -8,7 +8,6 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from swarmproof.judge import judge
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.targets.runtime.sockets.loopback import accepts
@@ -104,8 +103,6 @@ def list_files(run: Path) -> None:
     directory = RunDirectory(run)
     directory.update_json("run.json", {})
     write_file_list(directory)
-
-    judge(run)
 
 
 class Real(NamedTuple):
