@@ -62,13 +62,14 @@ def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, k
 @pytest.mark.parametrize("kind", [name for name, kind in KINDS.items() if kind.is_observation])
 def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind):
     rule, run = KINDS[kind], a_run(tmp_path, answered())
-    append_observation(run, Observation(kind, next(iter(rule.timing_subjects), "mine"), "it happened"))
+    subject = next(iter(rule.timing_subjects), "mine")
+    append_observation(run, Observation(kind, subject, "it happened"))
     run.update_json("run.json", {"tolerate": [f"{name}{{other}}" for name in tolerance_names()]})
     verdict = judge(run)
     assert verdict.verdict == {"noted": "valid"}.get(rule.effect, rule.effect)
     assert result_of(verdict.to_json()).colour != "valid"
     # The tolerances of lost workers and of lag take no subject.
-    mine = [name if name in (LOST_WORKERS_TOLERANCE, "lag") else f"{name}{{mine}}" for name in tolerance_names()]
+    mine = [name if name in (LOST_WORKERS_TOLERANCE, "lag") else f"{name}{{{subject}}}" for name in tolerance_names()]
     run.update_json("run.json", {"tolerate": mine})
     assert effects(run) == [(kind, "explained" if rule.tolerances else rule.effect)]
 
