@@ -314,7 +314,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.FAILED_NAME: Kind(
         TEST,
-        "A request name was tried repeatedly and never succeeded, and no `fail_ratio` threshold that was met covers it",
+        "A request name or route failed repeatedly and never succeeded, and no met `fail_ratio` threshold covers it",
         effect=UNKNOWN,
         tolerances=("failures", OVERLOAD),
         remedy=f"run {TRY} to see its reply; if it is meant to fail, add --tolerate failures",
@@ -352,6 +352,14 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         tolerances=("scripts",),
         remedy="start it with `swarmproof worker`, or add --tolerate scripts if the difference is intended",
+    ),
+    load.MISSING_VARIABLE: Kind(
+        TEST,
+        "A worker's script looked for an environment variable that only the master has",
+        effect=UNKNOWN,
+        tolerances=("variables",),
+        remedy="set it for the workers too, or add --tolerate variables if they do not need it",
+        names_subjects=True,
     ),
     load.ABORTED_LOAD: Kind(
         TEST,

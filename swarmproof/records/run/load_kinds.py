@@ -30,6 +30,7 @@ DOUBTFUL_ASSERT: Final = "doubtful assert"
 ACCEPTED_ERRORS: Final = "accepted errors"
 DIFFERENT_SCRIPT: Final = "different script"
 DIFFERENT_FILES: Final = "different files"
+MISSING_VARIABLE: Final = "missing variable"
 SLOW_STOP: Final = "slow stop"
 
 #: Ends the reason of each finding that `SETUP_NOT_REPEATED` puts in doubt.

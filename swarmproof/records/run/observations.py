@@ -11,7 +11,9 @@ Whoever notices one reports it in one of three ways:
 
 import json
 import re
+import shlex
 import threading
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from typing import Final
 
@@ -64,6 +66,11 @@ def split_tolerance(text: str) -> tuple[str, str | None]:
     """Return the parts of `NAME` or `NAME{SUBJECT}`. The name is empty if the text has neither form."""
     match = _TOLERANCE.fullmatch(text)
     return (match[1], match[2]) if match else ("", None)
+
+
+def tolerate_options(name: str, subjects: Iterable[str]) -> str:
+    """Return the options that tolerate all these subjects, quoted for a shell."""
+    return shlex.join(word for subject in subjects for word in ("--tolerate", f"{name}{{{subject}}}"))
 
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:

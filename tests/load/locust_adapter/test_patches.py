@@ -77,6 +77,7 @@ SOMETIMES = {
     "locust.runners.MasterRunner": "rebalancing_enabled",
     "locust.runners.WorkerRunner": "start_worker",
     "os": "access lstat stat",
+    "os._Environ": "__getitem__",
     "pdb": "set_trace",
     "socket": "getaddrinfo",
     "gevent.socket": "getaddrinfo",
@@ -148,7 +149,7 @@ from swarmproof.load.locust_adapter.channel import master_messages, spawn_jobs
 from swarmproof.load.locust_adapter.connections import name_lookups
 from swarmproof.load.locust_adapter.fast_requests import switch
 from swarmproof.load.locust_adapter.membership import dispatch
-from swarmproof.load.locust_adapter.runtime import debugger, path_watch
+from swarmproof.load.locust_adapter.runtime import debugger, path_watch, variable_watch
 
 orders = Ledger("orders", read=lambda client: [])
 Resource("/notes/{id}", create="POST /notes", fields=["text"])
@@ -165,6 +166,7 @@ class Customer(locust.User):
         default_options.reuse_form_options(bool)
         html_report.compile_report_once()
         path_watch.watch_paths(lambda _: False, print)
+        variable_watch.watch_variables(lambda _: False, print)
         parsers.intercept_parsing(print, print, print)
         task_walk.walk_task_sets()
         spawn_jobs.extend_spawn_jobs(print)

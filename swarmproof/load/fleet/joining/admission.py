@@ -13,6 +13,7 @@ from swarmproof.load.fleet.joining.messages import Decision, Failure, Introducti
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
+from swarmproof.load.fleet.joining.variables import MasterVariables
 from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import filter_worker_messages, refuse_worker
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter
@@ -28,14 +29,14 @@ _FOREIGN_WORKER: Final = -1
 
 def admit_workers() -> None:
     """Call it once, as early as possible in the import of the locustfile."""
-    start_folder = Path.cwd()
+    start_folder, variables = Path.cwd(), MasterVariables()
     # Python cannot remove the hook of UsedFiles, so a process that may run users does not get it.
     is_master = "--master" in sys.argv or "LOCUST_MODE_MASTER" in os.environ
     used = UsedFiles() if is_master and key_environment() else None
 
     def filter_of(environment: Any) -> MessageFilter:
         if runs_locustfile(environment):
-            return Admission(environment, start_folder, used).allows
+            return Admission(environment, start_folder, used, variables).allows
         # Locust would log an unknown message, and change its state to "stopped".
         return lambda _, message: bool(message.type != messages.INTRODUCTION)
 
@@ -43,13 +44,16 @@ def admit_workers() -> None:
 
 
 class Admission:
-    def __init__(self, environment: Any, start_folder: Path, used: UsedFiles | None) -> None:
+    def __init__(
+        self, environment: Any, start_folder: Path, used: UsedFiles | None, variables: MasterVariables | None = None
+    ) -> None:
         options = environment.parsed_options
         NOTICES.is_supervised = is_planned(options)
         self._environment = environment
         self._command = worker_command(options.master_bind_host, options.master_bind_port)
         self._script = describe_script(environment, start_folder)
         self._offers = Offers(environment, start_folder, used)
+        self._variables = variables or MasterVariables()
         self._admitted: set[str] = set()
         self._refused: set[str] = set()
         self._mismatches: dict[str, ScriptMismatch] = {}
@@ -61,6 +65,10 @@ class Admission:
         if worker in self._admitted:
             if worker in self._mismatches and message.type == "spawning":
                 self._record_mismatch(worker)
+            if message.type == messages.MISSING_VARIABLES:
+                if (run := self._environment.swarmproof.run) and isinstance(message.data, list):
+                    self._variables.record(run, printable(_host_of(worker)[:MAX_PEER_CHARS]), map(str, message.data))
+                return False
             return bool(message.type != messages.INTRODUCTION)  # a waiting worker repeats it
         try:
             return self._allows_newcomer(worker, message.type, message.data)

@@ -28,7 +28,7 @@ from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.targets.runtime.errors import TargetError
 
 #: Every worker has its own values of these.
-_MACHINE_VARIABLES: Final = frozenset({"HOME", "PATH", "HOSTNAME", "PWD", "PYTHONPATH", KEY_VARIABLE})
+MACHINE_VARIABLES: Final = frozenset({"HOME", "PATH", "HOSTNAME", "PWD", "PYTHONPATH", KEY_VARIABLE})
 NAMES_SHOWN: Final = 12
 IGNORED: Final = "ignored by Git"
 FEED: Final = "a feed"
@@ -67,7 +67,7 @@ class Bundle:
 
     def unsent_variables(self, sent: Iterable[str]) -> list[str]:
         """Return the variables of this process that the script reads, and that are not among those `sent`."""
-        known = _MACHINE_VARIABLES.union(sent)
+        known = MACHINE_VARIABLES.union(sent)
         return [name for name in self.variables if name in os.environ and name not in known]
 
 

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
@@ -18,6 +19,8 @@ from swarmproof.load.fleet.joining.messages import (
 )
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import describe_script
+from swarmproof.load.fleet.joining.variables import WorkerVariables
+from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE
 from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
 from swarmproof.load.own_options import is_planned
@@ -38,6 +41,9 @@ class _Introducer:
     def __init__(self) -> None:
         self._start_folder = Path.cwd()
         self._is_admitted = False
+        # Other processes have the master's variables, and are spared the watch.
+        is_remote = "--worker" in sys.argv or os.environ.keys() & {"LOCUST_MODE_WORKER", MASTER_VARIABLE, COPY_VARIABLE}
+        self._variables = WorkerVariables() if is_remote else None
 
     @contextmanager
     def connecting(self, runner: Any) -> Iterator[None]:
@@ -59,6 +65,8 @@ class _Introducer:
             yield
         if self._is_admitted:
             logger.info("joined as worker %s", runner.client_id)  # the master's name for it
+            if self._variables:
+                self._variables.report_to_master(runner)
         elif runner.environment.parsed_locustfiles:
             logger.warning("the master runs plain Locust or a swarmproof before %s", version_of("swarmproof"))
 

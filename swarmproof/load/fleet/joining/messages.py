@@ -16,6 +16,8 @@ PIECE: Final = "swarmproof_piece"
 FAILURE: Final = "swarmproof_worker_failure"
 INTRODUCTION: Final = "swarmproof_introduction"
 DECISION: Final = "swarmproof_decision"
+#: From an admitted worker: the names of the environment variables that its script did not find.
+MISSING_VARIABLES: Final = "swarmproof_missing_variables"
 #: A worker asks for one piece of the archive at a time, which bounds the master's memory for each worker.
 PIECE_BYTES: Final = 256 << 10
 #: Set by `swarmproof worker` for its Locust processes: the id of the master whose offer it has taken.
