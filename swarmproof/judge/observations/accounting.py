@@ -13,6 +13,7 @@ from swarmproof.judge.observations.rulings import Ruling
 from swarmproof.judge.observations.tolerances import Tolerance, parse_tolerance
 from swarmproof.judge.questions import EXPLAINED, NOTED
 from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.records.measurements.request_names import ANY_ID, covers
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import REMOVED_POD, RESTART, UNHEALTHY, UNRECOVERED
@@ -29,6 +30,13 @@ class Accounting:
         for text in case.info.tolerate:
             with contextlib.suppress(ValueError):  # that of a later release explains nothing here
                 self.tolerances.append(parse_tolerance(text))
+        self.tolerances += [
+            Tolerance(name, operation)
+            for name, route in self.tolerances
+            if route and ANY_ID in route and case.latency
+            for operation in case.latency.operations()
+            if covers(route, operation)
+        ]
         #: The periods that faults explain, merged and in order: begin, end and the first fault's title.
         self.windows = self._windows_of(case.fault_periods)
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.observations.tolerances import Tolerance
+from swarmproof.records.measurements.request_names import covers
 
 OF_SERVICES: Final = ("restarts", "exits", "unhealthy", "elections", "children")
 #: `overload` may name a service too.
@@ -16,7 +17,7 @@ def unknown_subjects(tolerances: Iterable[Tolerance], names: Collection[str], kn
     """Return a clause for each tolerance with one of these names whose subject is not among `known`."""
     found = []
     for one in tolerances:
-        if one.name in names and one.subject is not None and one.subject not in known:
+        if one.name in names and one.subject is not None and not any(covers(one.subject, name) for name in known):
             close = difflib.get_close_matches(one.subject, sorted(known), 1, 0.5)
             what = "service" if one.name in OF_SERVICES else "request"
             found.append(

@@ -13,7 +13,7 @@ from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import OK, LatencyStore
-from swarmproof.records.measurements.request_names import VARIABLE, is_folded
+from swarmproof.records.measurements.request_names import VARIABLE, covers, is_folded
 from swarmproof.records.measurements.roles import LISTEN, Role, is_http
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
@@ -98,7 +98,8 @@ class Requests:
         return self._tolerates("unrecovered", name)
 
     def _tolerates(self, tolerance: str, name: str) -> bool:
-        return not {(tolerance, None), (tolerance, name)}.isdisjoint(map(split_tolerance, self.info.tolerate))
+        subjects = (subject for kind, subject in map(split_tolerance, self.info.tolerate) if kind == tolerance)
+        return any(subject is None or covers(subject, name) for subject in subjects)
 
     def pools(self) -> dict[str, list[str]]:
         """Return the names to examine together: the rare ones, which busy names would drown out, and all."""

@@ -7,6 +7,7 @@ a limit are *folded*: counted under one name for each request type. Within a tes
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
@@ -30,6 +31,11 @@ _FEW: Final = 20
 _ALWAYS_KEPT: Final = (CONNECT, LISTEN)
 #: The variable parts of a name: a query, and words with a digit.
 VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*")
+#: In a route such as `PUT /notes/#`, it matches any one part of a name.
+ANY_ID: Final = "#"
+_SEPARATOR: Final = re.compile(r"([ /?&=])")
+#: The rest of a longer name is one part, which bounds the search for routes.
+_MAX_SEPARATORS: Final = 32
 
 
 class RequestNames:
@@ -105,3 +111,17 @@ class RequestNames:
 def is_folded(operation: str) -> bool:
     """Whether this is the row of many names."""
     return operation.endswith((OTHER_NAMES, OTHER_MESSAGES))
+
+
+@lru_cache(maxsize=4096)
+def name_parts(operation: str) -> tuple[str, ...]:
+    """Split a name into its type, path segments, parameters and words. The separators are at the odd places."""
+    return tuple(_SEPARATOR.split(operation, _MAX_SEPARATORS))
+
+
+def covers(route: str, operation: str) -> bool:
+    """Whether a request name is `route`, or has an id for each `#` in it."""
+    wanted, parts = name_parts(route), name_parts(operation)
+    return len(wanted) == len(parts) and all(
+        expected == part or (expected == ANY_ID and part) for expected, part in zip(wanted, parts, strict=True)
+    )

@@ -30,6 +30,7 @@ FINISHING = ["Finishes", "FinishesAfterRetry", "WorksInOnStart", "RareTask"]
 #: By class, the kind and the subject of its observation.
 REMOVALS = {
     "BrokenCheckout": (kinds.FAILED_NAME, "GET /checkout"),
+    "BrokenRoute": (kinds.FAILED_NAME, "GET /BrokenRoute/broken/#"),
     "NeverServed": (kinds.FAILED_CLASS, "NeverServed"),
     "OnlyRaises": (kinds.FAILED_CLASS, "OnlyRaises"),
     "OnlyLogsIn": (kinds.FAILED_CLASS, "OnlyLogsIn"),

@@ -58,6 +58,13 @@ class BrokenCheckout(Base):
         self.get("broken", name="/checkout")
 
 
+class BrokenRoute(Base):
+    @task
+    def edit(self):
+        browse(self)
+        self.get("broken", next(ids))
+
+
 class NeverServed(Base):
     @task
     def browse(self):
@@ -180,7 +187,7 @@ class Finishes(Base):
 class FinishesAfterRetry(Base):
     @task
     def visit(self):
-        self.get("broken", next(ids))
+        self.get("broken", name="/page")
         browse(self)
         raise StopUser
 

@@ -1,5 +1,11 @@
 """The boundaries of the check `load`, on constructed records. tests/ground_truth/account has the real runs."""
 
+import random
+import shlex
+import string
+import uuid
+from itertools import pairwise
+
 import pytest
 
 from swarmproof.judge import kinds as finding_kinds
@@ -113,3 +119,76 @@ def test_failed_pushes_count_in_the_ratio_of_all_requests(failures, holds):
     load = Session(faults=()).at(CALL, range(25)).at(TICK, range(25)).at(TICK, failures, FAILED)
     assert TICK in load.evidence.intervals
     assert verdict_of(load.case(fail_ratio="< 1%")).check("thresholds").evidence["results"][0]["holds"] is holds
+
+
+def word(chance):
+    return "".join(chance.choices(string.ascii_letters, k=8))
+
+
+IDS = {
+    "number": lambda chance: chance.randrange(10**6),
+    "uuid": lambda chance: uuid.UUID(int=chance.getrandbits(128)),
+    "nanoid": lambda chance: "".join(chance.choices(string.ascii_letters + string.digits + "-_", k=8)),
+    "slug": lambda chance: f"{word(chance)}-{word(chance)}",
+    "address": lambda chance: f"{word(chance)}@example.com",
+}
+
+
+def send_route(load, route, form, *outcome, urls=20):
+    chance = random.Random(f"{route} {form} {outcome}")
+    for second in range(urls):
+        name = route.replace("#", "{}").format(*(IDS[form](chance) for _ in range(2)))
+        load.at(name, [second], *outcome, count=1)
+    return load
+
+
+def observed(case):
+    return [ruling for ruling in verdict_of(case).check("load").rulings if not ruling.explained_by]
+
+
+def advised(ruling, option="--tolerate"):
+    words = shlex.split(ruling.next_step[ruling.next_step.index(option) :].partition(";")[0])
+    return [value for name, value in pairwise(words) if name == option]
+
+
+@pytest.mark.parametrize("form", IDS)
+@pytest.mark.parametrize(
+    ("route", "working"),
+    [
+        ("PUT /v2/notes/#", "PUT /v1/notes/#"),
+        ("POST /repos/#/#/star", "POST /repos/#/#/fork"),
+        ("GET /index.php?do=edit&id=#", "GET /index.php?do=show&id=#"),
+    ],
+)
+def test_a_route_that_never_succeeded(route, working, form):
+    def load():
+        return send_route(send_route(Session(faults=()).at(CALL, range(25)), working, form), route, form, FAILED)
+
+    (ruling,) = observed(load().case())
+    assert (ruling.kind, ruling.subject) == (finding_kinds.FAILED_NAME, route)
+    case = load().case()
+    case.facts["tolerate"] = advised(ruling)
+    assert not [found for check in verdict_of(case).checks for found in check.rulings if not found.explained_by]
+    assert kinds(send_route(load(), route, form, urls=1).case()) == []
+
+
+@pytest.mark.parametrize(("has_other_ids", "expected"), [(False, []), (True, [finding_kinds.FAILED_NAME])])
+def test_a_route_may_have_succeeded_after_its_names_were_folded(has_other_ids, expected):
+    load = send_route(Session(faults=()).at("PUT (other names)", range(20, 25)), "PUT /notes/#", "number", FAILED)
+    assert kinds(send_route(load, "PUT /carts/#", "number", urls=5 * has_other_ids).case()) == expected
+
+
+def test_either_advice_accepts_all_names_that_never_succeeded():
+    def judged(**facts):
+        load = Session(faults=()).at(CALL, range(25))
+        for name in names:
+            load.at(name, [1, 9, 15], FAILED, count=1)
+        case = with_classes(load.case(), Buyer={"started": 1})
+        case.facts |= facts
+        return observed(case)
+
+    names = ["GET /admin", "GET /icon", "GET /missing"]
+    rulings = judged()
+    assert [ruling.subject for ruling in rulings] == names
+    limit = dict([advised(rulings[0], "--threshold")[0].split(" ", 1)])
+    assert judged(tolerate=advised(rulings[0])) == judged(thresholds=limit) == []

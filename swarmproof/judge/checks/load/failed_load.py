@@ -1,10 +1,10 @@
-"""Finds the load that was attempted and never worked: all of it, a user class, or a request name."""
+"""Finds the load that was attempted and never worked: all of it, a user class, a route or a request name."""
 
-import shlex
-from collections import defaultdict
+import math
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from textwrap import shorten
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, TRY
@@ -12,7 +12,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad, classes_of
-from swarmproof.judge.checks.performance.thresholds import accepted_failures
+from swarmproof.judge.checks.load.routes import REPEATED, failed_routes
+from swarmproof.judge.checks.performance.thresholds import accepted_failures, limited_failures
 from swarmproof.judge.holding import holding_classes, only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME, NO_CONNECTION, NO_SUCCESS, OVERLOAD, UNANSWERED_REQUESTS
 from swarmproof.judge.observations.accounting import Accounting
@@ -20,17 +21,17 @@ from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
-from swarmproof.records.measurements.request_names import VARIABLE, is_folded
+from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, VARIABLE, is_folded
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.load_kinds import NARROW_IDS, REFUSED_CERTIFICATE, UNRETURNED_IDS
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 
-#: A request name that failed less often is a rare task or a one-off URL.
-REPEATED: Final = 3
 #: Among many URLs of an endpoint that fails now and then, some never succeed. A name is reported only if that
 #: explains its failures with less than this probability.
 _CHANCE: Final = 0.001
+#: A suggested limit leaves room for the differences between runs.
+_MARGIN: Final = 1.5
 #: An error can be a whole page.
 _ERROR_CHARS: Final = 160
 _REMEDIES: Final = {
@@ -41,6 +42,16 @@ _REMEDIES: Final = {
 
 #: By request name, the number of each outcome.
 _Requests = Mapping[str, Sequence[int]]
+
+
+class _Failure(NamedTuple):
+    """A request name or a route without any success."""
+
+    subject: str
+    names: Sequence[str]
+    attempts: int
+    #: Set if it worked for other classes.
+    class_name: str = ""
 
 
 class FailedLoad:
@@ -69,14 +80,15 @@ class FailedLoad:
         for user_class in (row for row in self._classes if row.name not in holding):
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
-                text = f"{user_class.name} never worked: {self._describe(names, user_class.recorded.requests)}"
-                next_step = self._remedy(user_class.name) or self._if_overloaded(names) or _next_step(names[0])
+                what = "got no reply" if self._only_waited(names) else "never worked"
+                text = f"{user_class.name} {what}: {self._describe(names, user_class.recorded.requests)}"
+                next_step = self._remedy(user_class.name) or self._next_step(names, self._subjects(names))
                 yield Observation(FAILED_CLASS, user_class.name, text, next_step=next_step)
             elif _only_raised(user_class):
                 calls = plural(user_class.recorded.raised_calls, "call")
                 yield Observation(FAILED_CLASS, user_class.name, f"{user_class.name} never worked: its {calls} raised")
         if None not in accepted:
-            yield from self._of_names(accepted | reported)
+            yield from self._of_names(accepted | reported, expected)
 
     def of_whole_load(self) -> Observation | None:
         """Report a load without any success, unless a fault came before its first failure."""
@@ -140,27 +152,87 @@ class FailedLoad:
                 return []
         return [name for name in names if name not in expected and not self._only_met_faults(name)]
 
-    def _of_names(self, skipped: Collection[str | None]) -> Iterator[Observation]:
-        evidence = self._latency.evidence
+    def _of_names(self, skipped: Collection[str | None], expected: Collection[str | None]) -> Iterator[Observation]:
+        failures = list(self._failed_names(skipped, expected))
+        # The result shows one next step for all of them.
+        unexpected = [failure for failure in failures if failure.subject not in expected]
+        names = [name for failure in unexpected for name in failure.names]
+        subjects = list(dict.fromkeys(failure.subject for failure in unexpected))
+        step = self._next_step(names, subjects, self._limit_option()) if unexpected else ""
+        for failure in failures:
+            who = f" for {failure.class_name}" if failure.class_name else ""
+            what = "got no reply" if self._only_waited(failure.names) else "never succeeded"
+            text = f"{failure.subject} {what}{who} in {grouped(failure.attempts)} attempts"
+            if failure.names[1:] and _folded_row(failure.subject) in self._all:
+                text += f", not counting those under {OTHER_NAMES}"
+            text += f": {self._usual_error(failure.names)}"
+            yield Observation(FAILED_NAME, failure.subject, text, next_step=step)
+
+    def _failed_names(self, skipped: Collection[str | None], expected: Collection[str | None]) -> Iterator[_Failure]:
         parts: dict[str, _Requests] = {user_class.name: user_class.recorded.requests for user_class in self._classes}
         # By the form of a name, such as "GET /items/#": the counts of each such name in each class.
         similar: dict[str, list[Sequence[int]]] = defaultdict(list)
         for name, counts in self._all.items():
-            of_classes = [requests[name] for requests in parts.values() if name in requests]
-            similar[VARIABLE.sub("#", name)] += of_classes or [counts]
-        for name, total in self._all.items():
-            is_request = evidence.role_of(name) in (Role.REQUEST, Role.SETUP) and not is_folded(name)
-            if not is_request or name in skipped or name in self._answered_wrongly:
-                continue
-            senders = {class_name: requests for class_name, requests in parts.items() if name in requests}
-            for class_name, requests in (senders if total[OK] else {"": self._all}).items():
-                attempts = 0 if requests[name][OK] else self._attempts(name, requests[name])
-                if _is_systematic(attempts, similar[VARIABLE.sub("#", name)]) and not self._only_met_faults(name):
-                    who = f" for {class_name}" if class_name else ""
-                    text = f"{name} never succeeded{who} in {grouped(attempts)} attempts: {self._usual_error([name])}"
-                    yield Observation(
-                        FAILED_NAME, name, text, next_step=self._if_overloaded([name]) or _next_step(name)
-                    )
+            similar[_form(name)] += [requests[name] for requests in parts.values() if name in requests] or [counts]
+        left = {name for name in self._all if self._latency.evidence.role_of(name) in (Role.REQUEST, Role.SETUP)}
+        left = left.difference(skipped, self._answered_wrongly)
+        for class_name, requests in {"": self._all, **(parts if len(parts) > 1 else {})}.items():
+            attempts = +Counter(
+                {name: self._attempts(name, row) for name, row in requests.items() if name in left and not row[OK]}
+            )
+            routes = self._routes({name: count for name, count in attempts.items() if name not in expected}, requests)
+            for subject, names in (*routes.items(), *((name, [name]) for name in sorted(attempts, key=is_folded))):
+                count = sum(attempts[name] for name in names if name in left)
+                rows = [row for form in set(map(_form, names)) for row in similar[form]]
+                if subject in expected:  # the folded row has the further URLs of a tolerated route
+                    left.discard(_folded_row(subject))
+                if _is_systematic(count, rows) and not all(map(self._only_met_faults, names)):
+                    left.difference_update(names, [_folded_row(subject)] if names[1:] else ())
+                    yield _Failure(subject, names, count, class_name)
+
+    def _routes(self, attempts: Mapping[str, int], requests: _Requests) -> dict[str, list[str]]:
+        """Group failed names. Those that differ in words, and each failed repeatedly, are different pages."""
+        working = [name for name, counts in requests.items() if counts[OK] or name in self._answered_wrongly]
+        forms = Counter(map(_form, working))
+        # The successes of a folded row are the route's, unless other URLs with ids account for them.
+        explained = {_folded_row(name) for name in working if forms[_form(name)] > 1 or sum(requests[name]) == 1}
+        return {
+            route: names
+            for route, names in failed_routes(attempts, working).items()
+            if len(set(map(_form, names))) < len(names) or any(attempts[name] < REPEATED for name in names)
+            if _folded_row(route) in explained or _folded_row(route) not in working
+        }
+
+    def _subjects(self, names: Sequence[str]) -> list[str]:
+        """Replace the names that have ids with their routes."""
+        routes = self._routes({name: self._attempts(name, self._latency.outcomes(name)) for name in names}, {})
+        route_of = {name: route for route, members in routes.items() for name in members}
+        return list(dict.fromkeys(route_of.get(name, name) for name in names))
+
+    def _only_waited(self, names: Collection[str]) -> bool:
+        """Whether none of these requests ended, as when a long poll outlasts the run."""
+        return all(name in self._unanswered and not any(self._latency.outcomes(name)[:CANCELLED]) for name in names)
+
+    def _next_step(self, names: Sequence[str], subjects: Sequence[str], limit: str = "") -> str:
+        tolerances = tolerate_options("failures", subjects)
+        if self._only_waited(names):
+            return (
+                f"if {name_some(subjects, 2)} is meant to wait, as a long poll is, run longer than it waits or add "
+                f"{tolerances}; otherwise see in the server's log why it hangs"
+            )
+        if all(map(is_folded, subjects)):
+            return f"{ADVICE}; if these failures are expected, add {tolerances}"
+        return self._if_overloaded(names) or (
+            f"{SEE_EXAMPLES}, or run {TRY} to see {subjects[0]} with its reply; "
+            f"if these failures are expected, add {' or '.join(filter(None, [limit, tolerances]))}"
+        )
+
+    def _limit_option(self) -> str:
+        """Return a limit that accepts this run's failures. Unlike a tolerance, it still catches more of them."""
+        outcomes = self._latency.measured().outcomes()
+        percent = math.ceil(100 * _MARGIN * (outcomes[FAILED] + outcomes[UNKNOWN]) / max(sum(outcomes[:CANCELLED]), 1))
+        is_useful = 0 < percent < 100 and None not in limited_failures(self._case)
+        return f"--threshold 'fail_ratio < {percent}%'" if is_useful else ""
 
     def _only_met_faults(self, name: str) -> bool:
         """Whether a name failed only during faults that then ended, as a rare task or a second login can."""
@@ -177,10 +249,13 @@ class FailedLoad:
 
     def _describe(self, names: Sequence[str], requests: _Requests) -> str:
         attempts = plural(sum(self._attempts(name, requests[name]) for name in names), "attempt")
-        return f"{name_some(names, 2)} had no success in {attempts}: {self._usual_error(names)}"
+        return f"{name_some(self._subjects(names), 2)} had no success in {attempts}: {self._usual_error(names)}"
 
     def _usual_error(self, names: Collection[str] | None) -> str:
         errors = [row for row in self._case.info.load.errors if names is None or f"{row.type} {row.operation}" in names]
+        if names and self._only_waited(names):
+            longest_s = max(self._unanswered[name][1] for name in names) / 1e6
+            return f"there was no response when the users were stopped, after up to {longest_s:.1f} s"
         if not errors:
             return "there was no response" if self._unanswered.keys() >= set(names or ()) else "each failed"
         return shorten(redact(max(errors, key=lambda row: row.count or 0).error), _ERROR_CHARS, placeholder=" …")
@@ -202,8 +277,10 @@ def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
     return failures >= REPEATED and share**failures * len(similar) < _CHANCE
 
 
-def _next_step(name: str) -> str:
-    tolerance = shlex.quote(f"failures{{{name}}}")
-    return (
-        f"{SEE_EXAMPLES}, or run {TRY} to see {name} with its reply; if it is meant to fail, add --tolerate {tolerance}"
-    )
+def _form(name: str) -> str:
+    return VARIABLE.sub("#", name)
+
+
+def _folded_row(name: str) -> str:
+    """Return the row that takes further names of this request type, once there are too many."""
+    return f"{name.partition(' ')[0]} {OTHER_NAMES}"

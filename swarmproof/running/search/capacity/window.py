@@ -19,6 +19,7 @@ from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.records.measurements.refused_calls import UNNAMED
+from swarmproof.records.measurements.request_names import covers
 from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal
 
 #: An offered rate of 1 % above capacity adds 10 ms to response times each second. A short step would pass a generous
@@ -130,7 +131,7 @@ class Window:
         for limit in goal.limits:
             if limit.operation and limit.metric.endswith("_ratio"):
                 own.setdefault(find_request(self.store, limit.operation) or "", []).append(limit)
-        apart = [name for name in self._requests if name in own or name in goal.tolerated]
+        apart = [name for name in self._requests if name in own or any(covers(route, name) for route in goal.tolerated)]
         general = [one for one in goal.limits if one.operation is None and one.metric.endswith("_ratio")]
         others = [name for name in self._requests if name not in apart]
         yield from self._failures(others, general, "the other requests" if apart else "the requests")
