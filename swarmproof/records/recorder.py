@@ -51,6 +51,8 @@ class Recorder:
         self.operations: OperationLog | None = None
         self.offered = Offered()
         self.evidence = Evidence()
+        #: The rows for `TaskTimes` since the last flush.
+        self.tasks: list[list[object]] = []
         #: How long users have thought between their requests since the run began, all together.
         self.think_ns = 0
         #: How long replies had been in the kernel when they were read, in microseconds, where that is known.
@@ -120,6 +122,9 @@ class Recorder:
         delta = self.latency.take()
         if delta["operations"] and self.names.limit is not None:
             delta["names"] = [self.names.limit, self.names.protected]
+        self.evidence.load.assign_to(self.process, self.evidence.is_connection_attempt)
+        if self.tasks:
+            delta["tasks"], self.tasks = self.tasks, []
         if evidence := self.evidence.take():
             delta["evidence"] = evidence
         if metrics := self.metrics.take():

@@ -20,6 +20,8 @@ from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
+from swarmproof.records.service.interruptions import Interruptions
+from swarmproof.records.service.routes import Redirects
 from swarmproof.records.tracking.lineage import note_failure
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -228,6 +230,8 @@ class Evidence:
         self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
         self.streams = StreamWaits()
         self.load = LoadAccount()
+        self.interruptions = Interruptions()
+        self.redirects = Redirects()
         self.stalls = Stalls()
         self._taken: dict[str, set[str]] = {}
 
@@ -434,10 +438,11 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
-        if streams := self.streams.take():
-            taken["streams"] = streams
-        if load := self.load.take():
-            taken["load"] = load
+        for name in ("streams", "load", "interruptions", "redirects"):
+            if part := getattr(self, name).take():
+                taken[name] = part
+        if self.load.unattributed:
+            taken["unattributed"], self.load.unattributed = self.load.unattributed, 0
         if self.stalls:
             taken["stalls"] = self.stalls.take()
         if self.last_writes:
@@ -454,12 +459,14 @@ class Evidence:
     def add(self, taken: dict[str, Any], shift_s: float = 0) -> None:
         """What another has taken, whose clock is so many seconds behind. Errors: ValueError, TypeError."""
         self.stalls.add(taken.get("stalls", ()), shift_s)
+        if "interruptions" in taken:
+            self.interruptions.add(taken["interruptions"], shift_s)
         shift_s = round(shift_s)
         for key, seconds in taken.get("activity", {}).items():
             for second, number in seconds.items() if key in self.activity else ():
                 self.activity[key][int(second) + shift_s] += int(number)
         self.load.add(taken.get("load", {}), shift_s)
-        if taken.keys() - {"activity", "load", "stalls"}:  # most reports of a fleet have nothing else
+        if taken.keys() - {"activity", "load", "stalls", "interruptions"}:  # most reports of a fleet have nothing else
             self._add_occasional(taken, shift_s)
 
     def _add_occasional(self, taken: dict[str, Any], shift_s: int) -> None:
@@ -485,6 +492,8 @@ class Evidence:
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.streams.add(taken.get("streams", {}), shift_s)
+        self.redirects.add(taken.get("redirects", []), shift_s)
+        self.load.unattributed += int(taken.get("unattributed", 0))
         self.refused.update(_counts(taken.get("refused", {})))
         self.idle.update(_counts(taken.get("idle", {})))
         _count_bounded(self.destinations, _counts(taken.get("destinations", {})))

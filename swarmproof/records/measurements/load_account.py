@@ -5,13 +5,15 @@ are in run.json (`LoadInfo.worker_counts`). Releases up to 0.3.0 recorded neithe
 """
 
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.connection_account import ConnectionAccount
-from swarmproof.records.measurements.latency_recorder import NO_RESPONSE, OK, OUTCOMES
+from swarmproof.records.measurements.latency_recorder import FAILED, NO_RESPONSE, OK, OUTCOMES, UNKNOWN
+from swarmproof.records.service.task_times import TaskEnd
 
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
 MAX_TASK_NAMES: Final = 1000
@@ -93,6 +95,20 @@ class ClassAccount:
     node_failure_s: Counter[str] = field(default_factory=Counter)
     #: As `nodes`, for the attempts to connect, which include the handshake.
     node_attempts: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
+    #: Whether the following were recorded, which releases up to 0.4.0 did not do.
+    has_service: bool = False
+    #: By monotonic second, the running users that an interruption left unserved at its end.
+    unserved: Counter[int] = field(default_factory=Counter)
+    #: By task name, the number of each `TaskEnd`.
+    task_ends: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(TaskEnd)))
+    #: The users that sent a request, tried to connect or got a push.
+    active_users: int = 0
+    #: The longest time for which a user's tasks sent nothing, before it sent a request again.
+    longest_idle_s: float = 0.0
+    #: The successes that a foreign client reported from a background greenlet, which may work for other users too.
+    indirect: int = 0
+    #: By process, the successes without connection attempts, and all failures.
+    by_process: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0, 0]))
 
     def count_for_node(self, address: str, outcome: int, at_ns: int, count: int = 1) -> None:
         self.nodes[address][outcome] += count
@@ -132,6 +148,13 @@ class ClassAccount:
             "raised_calls": self.raised_calls,
             "start_requests": sorted(self.start_requests),
             "connections": self.connections.to_plain(),
+            "has_service": self.has_service,
+            "unserved": dict(self.unserved),
+            "task_ends": dict(self.task_ends),
+            "active_users": self.active_users,
+            "longest_idle_s": self.longest_idle_s,
+            "indirect": self.indirect,
+            "by_process": dict(self.by_process),
         }
         return {name: value for name, value in entries.items() if value}
 
@@ -165,6 +188,20 @@ class ClassAccount:
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
         self.connections.add(plain.get("connections", {}), shift_s)
+        self._add_service(plain, shift_s)
+
+    def _add_service(self, plain: dict[str, Any], shift_s: int) -> None:
+        self.has_service |= "has_service" in plain
+        for second, count in plain.get("unserved", {}).items():
+            self.unserved[int(second) + shift_s] += int(count)
+        for key, totals in (("task_ends", self.task_ends), ("by_process", self.by_process)):
+            for name, counts in plain.get(key, {}).items():
+                total = totals[str(name)]
+                for place, count in enumerate(counts):
+                    total[place] += count
+        self.active_users += int(plain.get("active_users", 0))
+        self.longest_idle_s = max(self.longest_idle_s, float(plain.get("longest_idle_s", 0)))
+        self.indirect += int(plain.get("indirect", 0))
 
 
 class LoadAccount:
@@ -172,6 +209,29 @@ class LoadAccount:
 
     def __init__(self) -> None:
         self.classes: dict[str, ClassAccount] = defaultdict(ClassAccount)
+        #: The successes that were reported outside any user, as by a client's thread. `Evidence` stores this.
+        self.unattributed = 0
+
+    @property
+    def has_service(self) -> bool:
+        """Whether the run recorded interruptions and the ends of tasks."""
+        return any(account.has_service for account in self.classes.values())
+
+    def is_attributed(self, class_name: str) -> bool:
+        """Whether a user or task of this class that seems to have sent nothing really has not."""
+        account = self.classes.get(class_name)
+        if account is None or not account.has_service or account.indirect:
+            return False
+        return not self.unattributed or any(ends[TaskEnd.COMPLETED] for ends in account.task_ends.values())
+
+    def assign_to(self, process: str, is_connection_attempt: Callable[[str], bool]) -> None:
+        """Count the requests since the last `take` for the process that has sent them."""
+        for account in self.classes.values():
+            requests = account.requests
+            succeeded = sum(counts[OK] for name, counts in requests.items() if not is_connection_attempt(name))
+            failed = account.raised_calls + sum(counts[FAILED] + counts[UNKNOWN] for counts in requests.values())
+            if succeeded or failed:
+                account.by_process[process] = [succeeded, failed]
 
     def take(self) -> dict[str, Any]:
         """Return everything since the last call as plain data."""

@@ -34,8 +34,10 @@ ROW: Final = np.dtype(
 )
 _ROW: Final = struct.Struct("<IBq4iH" + 2 * "H3q")
 
+#: The keys of a delta whose values a digest collects in a list.
+_LISTED: Final = ("metrics", "untimed", "tasks")
 #: The keys of a delta that a digest has in another form. Any other is passed on unchanged.
-_DIGESTED: Final = {"clock", "span", "warm_up", "names", "operations", "bursts", "evidence", "metrics", "untimed"}
+_DIGESTED: Final = {"clock", "span", "warm_up", "names", "operations", "bursts", "evidence", *_LISTED}
 
 
 class RowKind(IntEnum):
@@ -60,7 +62,7 @@ class DigestBuilder:
         self._names: dict[str, int] = {}
         self._rows, self._indices, self._counts, self._bursts = bytearray(), bytearray(), bytearray(), bytearray()
         self._evidence = Evidence()
-        self._listed: dict[str, list[Any]] = {"metrics": [], "untimed": [], "unmerged": []}
+        self._listed: dict[str, list[Any]] = {key: [] for key in (*_LISTED, "unmerged")}
         self.add(first, extent)
 
     def can_add(self, delta: Delta, extent: Extent) -> bool:
@@ -75,7 +77,7 @@ class DigestBuilder:
         self._name_limit = self._name_limit or delta.get("names")
         if "evidence" in delta:
             self._evidence.add(delta["evidence"])
-        for key in delta.keys() & {"metrics", "untimed"}:
+        for key in delta.keys() & _LISTED:
             self._listed[key].append(delta[key])
         unmerged = {key: value for key, value in delta.items() if key not in _DIGESTED}
         for name, seconds in delta["operations"].items():

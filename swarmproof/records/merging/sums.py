@@ -16,6 +16,7 @@ from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import Ints
 from swarmproof.records.measurements.latency_recorder import Delta, joined
 from swarmproof.records.merging.digest import ROW, Digest, RowKind
+from swarmproof.records.service.task_times import summed_tasks
 
 #: Counting in a table is quicker than sorting while the table has at most so many cells for each value.
 _CELLS_PER_VALUE: Final = 8
@@ -54,6 +55,11 @@ def _sum_of(digests: Sequence[Digest], clock: Reading) -> Delta:
         "evidence": evidence.take(),
         "metrics": _summed_metrics(digests, shifts_s),
         "untimed": untimed,
+        "tasks": summed_tasks(
+            (rows, shift_s)
+            for digest, shift_s in zip(digests, shifts_s, strict=True)
+            for rows in digest.get("tasks", ())
+        ),
     }
     if name_limit := next(filter(None, (digest["name_limit"] for digest in digests)), None):
         delta["names"] = name_limit

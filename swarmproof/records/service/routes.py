@@ -1,0 +1,46 @@
+"""Request names without their ids, and where these requests were redirected."""
+
+import functools
+from collections import Counter
+from typing import Any, Final
+
+from swarmproof.records.measurements.request_names import VARIABLE
+
+#: Stands for destinations that do not repeat, such as the page of each new object.
+NEW_PAGES: Final = "(new pages)"
+#: Beyond so many pairs of route and destination, further destinations count as `NEW_PAGES`.
+_MAX_PAIRS: Final = 2_000
+
+
+@functools.lru_cache(maxsize=4096)
+def route_of(name: str) -> str:
+    """Fold the ids and the query of a request name or path.
+
+    >>> route_of("GET /items/17"), route_of("f00d toggle"), route_of("/orders/a81/done")
+    ('GET /items/#', 'f00d toggle', '/orders/#/done')
+    """
+    start = name.find(" ") + 1
+    return name[:start] + VARIABLE.sub("#", name[start:])
+
+
+class Redirects:
+    """The successes that were redirected to an unrelated page."""
+
+    def __init__(self) -> None:
+        #: By route and destination, their number in each monotonic second.
+        self.seconds: dict[tuple[str, str], Counter[int]] = {}
+
+    def count(self, route: str, destination: str, second: int, count: int = 1) -> None:
+        if (seconds := self.seconds.get((route, destination))) is None:
+            kept = destination if len(self.seconds) < _MAX_PAIRS else NEW_PAGES
+            seconds = self.seconds.setdefault((route, kept), Counter())
+        seconds[second] += count
+
+    def take(self) -> list[Any]:
+        taken, self.seconds = self.seconds, {}
+        return [[*key, dict(seconds)] for key, seconds in taken.items()]
+
+    def add(self, taken: list[Any], shift_s: int) -> None:
+        for route, destination, seconds in taken:
+            for second, count in seconds.items():
+                self.count(str(route), str(destination), int(second) + shift_s, int(count))
