@@ -480,11 +480,17 @@ class LatencyStore:
         return count
 
     def reply_times(self, start_s: int, end_s: int) -> Histogram:
-        """Return the times of all operations without `sends`, which are taken to be the quickest of their name."""
-        if not self.evidence.one_way:
+        """Return the times of all operations without `intervals` and `sends`, taken to be their name's quickest."""
+        if not (self.evidence.one_way or self.evidence.intervals):
             return self.timed(None, start_s, end_s)
-        by_name = ((self.timed(name, start_s, end_s), self.sends(name, start_s, end_s)) for name in self._names(None))
+        names = (name for name in self._names(None) if name not in self.evidence.intervals)
+        by_name = ((self.timed(name, start_s, end_s), self.sends(name, start_s, end_s)) for name in names)
         return merge([times.highest(times.total - sends) for times, sends in by_name])
+
+    def intervals(self, start_s: int, end_s: int) -> int:
+        """Count the pushes among all operations whose time is only the interval since the previous push."""
+        names = self.evidence.intervals.intersection(self._names(None))
+        return sum(self.outcomes(name, start_s, end_s)[OK] for name in names)
 
     def untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
         """Count the successes without a response time, such as sent or pushed messages. They are not responses."""

@@ -8,7 +8,7 @@ from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.judge.outages.test_reconnects import CALL, TICK, Session
+from tests.judge.outages.test_reconnects import CALL, LOGIN, TICK, Session
 
 with_and_without_calls = pytest.mark.parametrize("has_calls", [True, False])
 
@@ -78,3 +78,18 @@ def test_a_tolerance_of_outages_does_not_excuse_a_gap_beyond_the_deadline(tolera
     load = pushed(batches(1, 9, 26, 33, 39))
     load.facts["tolerate"] = [tolerance]
     assert liveness.check(load.case()).verdict == UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("figure", "limit", "logins", "verdict"),
+    [
+        ("p95", "< 500ms", [0], VALID),
+        ("p95", "< 0.5ms", [0], MISSED),
+        ("p95", "< 500ms", [], UNKNOWN),
+        ("p95", "< 5s", [], UNKNOWN),
+        (f"p95{{{TICK}}}", "< 500ms", [0], MISSED),
+    ],
+)
+def test_intervals_count_only_in_a_limit_that_names_them(figure, limit, logins, verdict):
+    load = pushed(feed(0.5), has_calls=False).at(LOGIN, logins)
+    assert thresholds.check(load.case(**{figure: limit})).verdict == verdict

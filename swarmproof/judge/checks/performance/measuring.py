@@ -90,6 +90,13 @@ class Samples:
         return sum(self.store.sends(None, *stretch) for stretch in self.stretches)
 
     @property
+    def intervals(self) -> int:
+        """The intervals between pushes that it leaves out for the same reason, if the users only listen."""
+        if self.limit.operation is not None or not self.limit.is_of_distribution:
+            return 0
+        return sum(self.store.intervals(*stretch) for stretch in self.stretches)
+
+    @property
     def refused_calls(self) -> int:
         """The calls of the limit's request, or else of all, that a circuit breaker refused."""
         return sum(self.store.refused.count(self.request, *stretch) for stretch in self.stretches)

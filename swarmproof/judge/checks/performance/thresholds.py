@@ -22,7 +22,7 @@ from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, ME
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
-from swarmproof.judge.checks.performance.unrecorded_calls import why_only_sends, why_refused_calls_may_miss
+from swarmproof.judge.checks.performance.unrecorded_calls import why_no_reply_was_timed, why_refused_calls_may_miss
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, plural
@@ -160,7 +160,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
         samples = replace(samples, load=PlannedWork(case.info.load, whole).working_span(store.span(), requests))
     measured = _measure(case.faults, samples) if samples else None
     remarks = "".join(f" ({text})" for text in _remarks(samples, measured)) if samples else _who_measures(whole, limit)
-    if samples and (measured is None or limit.holds(measured)) and (why := why_only_sends(samples)):
+    if samples and (measured is None or limit.holds(measured)) and (why := why_no_reply_was_timed(samples)):
         return Result.unknown(limit, why)
     if samples and measured is None and (why := why_refused_calls_may_miss(samples)):
         return Result.unknown(limit, why)
@@ -239,6 +239,8 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"including {plural(pushes, 'pushed message')} that failed"
     if sends := samples.sends:
         yield f"leaving out {plural(sends, 'send')} without a reply"
+    if intervals := samples.intervals:
+        yield f"leaving out {plural(intervals, 'interval')} between pushes"
     excluded = 0 if limit.metric == "max" else 1 - (limit.percent or 99.0) / 100
     is_kept = limit.bounds_waits and measured is not None and limit.holds(measured)
     if is_kept and (failed := sum(samples.outcomes[1:])) > excluded * sum(samples.outcomes):

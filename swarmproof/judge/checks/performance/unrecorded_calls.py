@@ -72,14 +72,23 @@ def _could_miss(window: Samples, count: int) -> bool:
     return not limit.holds(calls / window.length_s if limit.metric == "rate" and window.length_s else calls)
 
 
-def why_only_sends(samples: Samples) -> Message | None:
-    """Return why a limit on all response times is unknown if the tasks only sent messages; otherwise None."""
-    if not (sends := samples.sends):
+def why_no_reply_was_timed(samples: Samples) -> Message | None:
+    """Return why a limit on all response times is unknown if the tasks only sent or listened; otherwise None."""
+    sends, intervals = samples.sends, samples.intervals
+    if not (sends or intervals):
         return None
     store, evidence = samples.store, samples.store.evidence
-    for name in {*store.rows_in(Role.REQUEST), *store.rows_in(Role.PUSH)} - evidence.intervals:
+    # The requests of `on_connect` are all that a listener asks for, but they must not stand in for a task's sends.
+    roles = (Role.SETUP,) if intervals else (Role.REQUEST, Role.PUSH)
+    for name in {name for role in roles for name in store.rows_in(role)} - evidence.intervals:
         if any(store.responses(name, *stretch) > store.sends(name, *stretch) for stretch in samples.stretches):
             return None
+    if intervals:
+        return Message(
+            f"the users timed no reply, only {plural(intervals, 'interval')} between pushes",
+            "define sent_at(payload) to measure delivery times, "
+            f"or name the push to limit its intervals: {samples.limit.metric}{{{min(evidence.intervals)}}}",
+        )
     return Message(
         f"the tasks timed no reply, only {plural(sends, 'send')}",
         "if a push answers the send, pass answer=Answer(name, match=...), "
