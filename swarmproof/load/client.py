@@ -403,6 +403,8 @@ class Client(BaseClient):
     def _post(self, name: str, request: Any, observer: CallLog | None) -> bool:
         pace, connection, recording = self.pace, self.connection, self.recording
         if not connection.is_ready and self._is_direct(has_reply=False):
+            if self.connector.is_in_push and connection.session.is_leaving:
+                return False  # the push crossed the user's goodbye, after which nothing can be sent
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
         intended_ns, call_ns = pace.intended(), 0
         if recording.refuses(name):

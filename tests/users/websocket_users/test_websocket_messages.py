@@ -9,6 +9,7 @@ import pytest
 from websockets.sync.server import Server
 
 from swarmproof import WebSocketMessagesUser
+from swarmproof.protocols.calls.messages import Push
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
@@ -101,6 +102,23 @@ def test_what_the_server_says_by_itself_is_counted_and_timed(server: Server) -> 
         assert told.good == {"connect": 1, "subscribed": 1, "trade": TRADES, "price": 1}
         assert not told.bad
         assert {recorder.evidence.roles[f"websocket {name}"] for name in ("trade", "subscribed")} == {Role.PUSH}
+
+
+def test_an_answer_to_a_push_that_crosses_the_goodbye_is_no_failure(server: Server) -> None:
+    sent = []
+
+    class Answering(Subscriber):
+        abstract = True
+
+        def on_push(self, name: str, payload: Any) -> None:
+            sent.append(self.client.send({"op": "price"}, name="pong"))
+
+    with in_process(Answering, host(server)) as (user, told), gevent.Timeout(10):
+        user.client.connect()
+        user.client.connection.close_later()
+        user.client.inbox.deliver(Push("", '{"trade": 1}'), 12, False)
+        assert sent[-1] is False
+        assert not told.bad
 
 
 def test_intervals_between_the_servers_messages_are_not_part_of_all(server: Server) -> None:
