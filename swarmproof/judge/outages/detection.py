@@ -239,6 +239,8 @@ def examine(
         first = bisect_left(incidents, impact.begin_s - IN_FLIGHT_S - 2 * line.blur_s, key=lambda part: part.last_s)
         until_s = max(impact.next_s, impact.begin_s + IN_FLIGHT_S + 2 * line.blur_s)
         stop = bisect_left(incidents, until_s, key=lambda part: part.first_s) if worked_s < impact.begin_s else 0
+        while stop > first and _was_caught_by_next_fault(line, impact, incidents[stop - 1]):
+            stop -= 1
         stalled = [
             stall
             for stall in stalls
@@ -251,6 +253,14 @@ def examine(
             harmed_s = [*_harmed(line, impact, had_outage=stop > first), *_trickle(line, impact, name)]
             harmed_s += [wait.last_s for wait in _held_up_in_outage(line, impact, incidents[first:stop])]
             impact.harmed_until_s[name] = max(harmed_s, default=0.0)
+
+
+def _was_caught_by_next_fault(line: Availability, impact: Impact, incident: Incident) -> bool:
+    """Whether the name had worked again, and these requests were only in flight when the next fault began."""
+    if not max(impact.next_s - HANGS_S, _first_until_s(line, impact)) < incident.first_s:
+        return False
+    failures = line.failures_in(incident.first_s - line.blur_s, impact.next_s)
+    return incident.last_s > impact.next_s and all(burst.ended_s > impact.next_s for burst in failures)
 
 
 def _troubles(line: Availability, impact: Impact) -> Iterator[Period]:

@@ -272,3 +272,12 @@ def test_a_fault_line_says_what_its_times_measure(kind: str, part: str) -> None:
     (fault,) = Load(0).faults
     fault.kind, fault.effect_ns, fault.figures = kind, fault.requested_ns, {"away_s": 1, "recovery_s": 4}
     assert part in fault_line(fault, 5)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_request_in_flight_at_the_next_fault_does_not_prolong_the_earlier_recovery(seed: int) -> None:
+    def takes(at_s: float) -> float:
+        return 6 - at_s if 5 < at_s < 6 else 15.2 - at_s if 13.9 < at_s < 15.2 else 0.005
+
+    case = Load(seed, 35, ((5, 6), (14, 17))).send("GET /", 50, takes=takes).case()
+    assert [impact.recovery_s for impact in case.impacts] == pytest.approx([1, 1.2], abs=0.1)
