@@ -7,6 +7,7 @@ baseline          whether counts of requests show a recovery
 request_timeline  the counts and response times of a request name by the second
 history           the users' recorded operations, as one table
 old_seconds       bursts of requests for runs that recorded only whole seconds
+long_polls        requests that the server holds until it has news
 availability      when its requests succeeded, failed and waited
 symptoms          which failures and waits are unusual
 periods           the outages that these make, with their bounds

@@ -12,12 +12,13 @@ from swarmproof.core.yielding import give_way, interruptible, interruptible_sort
 from swarmproof.judge.outages import old_seconds
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.long_polls import polling_time_s
 from swarmproof.judge.outages.message_ages import bursts_without_ages
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.judge.stall_discount import StallDiscount
 from swarmproof.records.measurements.bursts import GAP_NS, TOUCHING_S, WAIT_NS, Burst, Ending
 from swarmproof.records.measurements.histogram import Histogram
-from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import OK, SERVICE, LatencyStore
 
 #: Successes: the first and the last time, and a count that is negative if they were withdrawn.
 _Bursts = list[tuple[float, float, float]]
@@ -148,7 +149,9 @@ class Availability(Timeline):
         super().__init__(latency, names, end_s=end_s)
         #: By how much every time can be wrong.
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
-        successes, others = self._read(names, history)
+        #: By name, for how long the server holds a long poll.
+        self.polls_s: dict[str, float] = {}
+        successes, others = self._read(names, history, usual_until)
         if cutoff_s < math.inf:
             successes = [burst for burst in successes if burst[0] <= cutoff_s]
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
@@ -294,7 +297,9 @@ class Availability(Timeline):
     def _baseline_pause_s(self) -> float:
         return max(min(end_s, self.usual_until) - begin_s for begin_s, end_s in self._push_pauses)
 
-    def _read(self, names: Sequence[str], history: UserHistory | None) -> tuple[_Bursts, list[Burst]]:
+    def _read(
+        self, names: Sequence[str], history: UserHistory | None, usual_until: int | None
+    ) -> tuple[_Bursts, list[Burst]]:
         """Return the successes, and the bursts that failed or were slow."""
         latency, requests = self.latency, set(self.request_names)
         successes: _Bursts = []
@@ -308,8 +313,10 @@ class Availability(Timeline):
             )
             sends: _Bursts = []
             failing: set[int] = set()
+            earlier, begin_s = len(others), math.inf
             for burst in interruptible(bursts):  # a list of them would cause full garbage collections
                 ending, count, first_s, last_s, first_sent_s, _ = burst
+                begin_s = min(begin_s, first_sent_s)
                 if ending in _FAILING:
                     others.append(burst)
                     failing.add(int(first_s))
@@ -323,12 +330,27 @@ class Availability(Timeline):
                     successes.append((first_s, last_s, -count))
                 if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
                     others.append(burst)
+            if latency.has_bursts and name not in latency.evidence.intervals:
+                usual = begin_s, usual_until or begin_s + STALL_FACTOR * HANGS_S
+                others[earlier:] = self._without_polling(name, others[earlier:], usual)
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
             is_timed = latency.histogram(name).total
             successes += [send for send in sends if not (is_timed and int(send[0]) in failing)]
             if len(successes) > 2 * coalesced + _MANY:  # keeps many names together as small as one
                 coalesced = len(successes := _coalesced(successes))
         return interruptible_sort(successes), others
+
+    def _without_polling(self, name: str, bursts: list[Burst], usual: tuple[float, float]) -> list[Burst]:
+        """Leave out the waits of a long poll, and date its failures when they occurred."""
+        long = [burst for burst in interruptible(bursts) if _took_s(burst) >= HANGS_S]
+        if not long or not (held_s := polling_time_s(long, self.latency.outcomes(name)[OK], usual, self.end_s)):
+            return bursts
+        self.polls_s[name] = limit_s = held_s + STALLED_S
+        broken = (burst for burst in bursts if burst.ending in _FAILING and _took_s(burst) <= limit_s)
+        return [
+            *(burst for burst in bursts if _took_s(burst) > limit_s),
+            *(burst._replace(first_sent_s=burst.first_ended_s, last_sent_s=burst.last_ended_s) for burst in broken),
+        ]
 
     def _cut_off(self, bursts: Iterable[Burst], cutoff_s: float, stalled_s: float) -> Iterator[Burst]:
         """Replace the successes after `cutoff_s` by abandoned requests if they were overdue by then, or drop them."""

@@ -76,7 +76,7 @@ class Demand:
             rate = _rate(line, first, after + is_early)
             if is_early:
                 rate = min(rate, _rate(line, before, min(before + _RECENT_S, stop)))
-            longest, least = max(2 * usual, 1), MISSING_REQUESTS if is_early else MIN_FAILURES
+            longest, least = max(2 * usual, 1, *line.polls_s.values()), MISSING_REQUESTS if is_early else MIN_FAILURES
             if length <= longest or rate * length <= least:
                 usual = usual if self._has_planned_silence(names, after, before) else max(usual, length)
                 continue
