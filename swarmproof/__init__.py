@@ -2,7 +2,7 @@
 
 Running plans
     run_plan       runs a plan and returns a RunResult, with CheckResult, RequestStats, Percentiles, MetricStats,
-                   AnswerResult and Outage
+                   AnswerResult, Outage and AffectedUsers
     PlanError, OverrideError, RunError, RunTimeout  its errors
 
 RPC servers
@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     from swarmproof.records.histories.operations import Operation
     from swarmproof.running.api.errors import OverrideError, RunError, RunTimeout
     from swarmproof.running.api.result import (
+        AffectedUsers,
         AnswerResult,
         CheckResult,
         LedgerResult,
@@ -109,6 +110,7 @@ if TYPE_CHECKING:
     from swarmproof.workloads.setups.decorator import setup
 
 __all__ = [
+    "AffectedUsers",
     "Answer",
     "AnswerResult",
     "CheckResult",
@@ -174,6 +176,7 @@ _HOMES = {
     "LedgerResult": "running.api.result",
     "MetricStats": "running.api.result",
     "Outage": "running.api.result",
+    "AffectedUsers": "running.api.result",
     "LoadResult": "running.api.result",
     "ServiceStats": "running.api.result",
     "Percentiles": "running.api.result",

@@ -35,6 +35,23 @@ _TOLD: Final = ("detection_s", "new_leader_s", "first_ack_s", "recovery_s", "bac
 _TOLD_WITH_THE_FAULT: Final = frozenset({"new_leader_s", "first_ack_s", "recovery_s"})
 
 
+class UserRecovery(JsonRecord):
+    """What one fault did to the users. Affected users that left as planned, or never asked again, have no outcome."""
+
+    #: The fault's id.
+    fault: int = 0
+    present: int = 0
+    affected: int = 0
+    served_again: int = 0
+    #: Those that were never served again. They include the `redirected` ones.
+    unserved: int = 0
+    redirected: int = 0
+    redirected_to: Sequence[str] = ()
+    #: By when the last of `served_again` was served, and until when one failed or waited. Both count from the fault.
+    after_s: float | None = None
+    at_least_s: float | None = None
+
+
 class RecoveryTime(JsonRecord):
     """The part `recovery` of the liveness check's evidence: the slowest recovery, counted from its fault."""
 
@@ -49,6 +66,8 @@ class RecoveryTime(JsonRecord):
     first_after_s: float = 0.0
     #: Whether the connections that users replaced after the last heal were dropped too.
     keeps_dropping: bool = False
+    #: One for each fault that took effect. Empty unless the run recorded which users were served.
+    users: Sequence[UserRecovery] = ()
 
     @classmethod
     def of(cls, evidence: Mapping[str, Any]) -> Self:

@@ -8,10 +8,10 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
-from swarmproof.judge.outages.recovery import RecoveryTime
+from swarmproof.judge.outages.recovery import RecoveryTime, UserRecovery
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import at_most, some
+from swarmproof.report.numbers import at_most, count, some
 from swarmproof.report.wording import node, what_happened
 
 #: Bounds that are further apart are both shown.
@@ -39,14 +39,53 @@ def recovery_time(contents: Contents) -> RecoveryTime:
     return RecoveryTime(after_s=None if any(fault.not_recovered for fault in faults) else max(times_s, default=None))
 
 
+def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecovery | None:
+    """What a fault did to the users; by default, the worst fault. None if the run did not record that."""
+    found = (users for users in recovery_time(contents).users if fault is None or users.fault == fault.id)
+    return max(found, key=lambda users: (users.unserved, users.after_s or 0, users.affected), default=None)
+
+
+def users_text(contents: Contents, fault: FaultRecord | None = None) -> str:
+    """Describe the `users_of` a fault; "" if they are unknown."""
+    users = users_of(contents, fault)
+    return describe_users(users) if users else ""
+
+
+def describe_users(users: UserRecovery) -> str:
+    """Such as `14 of 20 users were affected; all were served again after 2.1 s`."""
+    if not users.affected:
+        return "no user was affected"
+    outcomes = []
+    if users.served_again and users.after_s is not None:
+        everyone = "it was" if users.affected == 1 else "all were"
+        who = everyone if users.served_again == users.affected else _were(users.served_again)
+        outcomes.append(f"{who} served again after {_length(users.at_least_s, users.after_s)}")
+    if users.redirected:
+        outcomes.append(f"{_were(users.redirected)} redirected to {name_some(users.redirected_to, 2)} from then on")
+    if others := users.unserved - users.redirected:
+        outcomes.append(f"{_were(others)} never served again")
+    if rest := users.affected - users.served_again - users.unserved:
+        outcomes.append(f"{count(rest)} left or did not ask again")
+    verb = "was" if users.affected == 1 else "were"
+    return f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected; {', '.join(outcomes)}"
+
+
+def _were(number: int) -> str:
+    return f"{count(number)} {'was' if number == 1 else 'were'}"
+
+
+def _length(at_least_s: float | None, at_most_s: float) -> str:
+    if at_least_s and 0 < at_least_s < at_most_s - _RANGE_S:
+        return f"{math.floor(at_least_s * 10) / 10} to {at_most(at_most_s)}"
+    return at_most(at_most_s)
+
+
 def recovery_text(contents: Contents) -> str:
     """Such as `every request worked again after 5.4 s`; "" if that was not measured."""
     time, faults = recovery_time(contents), injected(contents)
     if time.after_s is None or not faults:
         return ""
-    length = at_most(time.after_s)
-    if time.at_least_s and 0 < time.at_least_s < time.after_s - _RANGE_S:
-        length = f"{math.floor(time.at_least_s * 10) / 10} to {length}"
+    length = _length(time.at_least_s, time.after_s)
     which = "the requests" if time.too_rare else "every request"
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"

@@ -24,6 +24,7 @@ from swarmproof.report.stored_verdict import by_name
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.ledgers import ledgers_of
+from swarmproof.report.topics.recovery import recovery_time
 from swarmproof.running.api.result import (
     AnswerResult,
     CheckResult,
@@ -150,7 +151,9 @@ def is_several(name: str) -> bool:
 def result(exit_code: int, contents: Contents) -> RunResult:
     directory, latency, result = contents.run.path.resolve(), contents.latency, contents.result
     # A full disk may have cut a row short.
-    rows = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
+    cells = [{column: cell for column, cell in row.items() if cell} for row in contents.outages if row.get("kind")]
+    users = {str(found.fault): found.to_json() for found in recovery_time(contents).users}
+    rows = [{**row, "users": users.get(row.get("id", ""))} for row in cells]
     checks = {name: check.to_json() for name, check in by_name(contents.stored.checks).items()}
     summary = summary_of(contents)
     return RunResult(

@@ -117,6 +117,28 @@ class MetricStats:
 
 
 @dataclass(frozen=True)
+class AffectedUsers:
+    """What one fault did to the users. Affected users that left as planned, or never asked again, have no outcome."""
+
+    #: The users that ran during the fault or its outage.
+    present: int = 0
+    #: Those whose requests failed, hung or were redirected elsewhere, or whose regular pushes paused.
+    affected: int = 0
+    #: The affected users that were served again.
+    served_again: int = 0
+    #: The affected users that were never served again.
+    unserved: int = 0
+    #: Those of the `unserved` whose requests were redirected elsewhere.
+    redirected: int = 0
+    #: The paths to which they were redirected.
+    redirected_to: tuple[str, ...] = ()
+    #: The time from the fault until the last of `served_again` was served. It may include a think time.
+    after_s: float | None = None
+    #: The time from the fault until one of them last failed or waited.
+    at_least_s: float | None = None
+
+
+@dataclass(frozen=True)
 class Outage:
     """What one fault cost the clients: the main columns of outages.csv. None means not measured."""
 
@@ -156,6 +178,8 @@ class Outage:
     outage_at_least_s: float | None = None
     #: The lower bound of `recovery_s`.
     recovery_at_least_s: float | None = None
+    #: How many users were affected, and whether they were served again.
+    users: AffectedUsers | None = None
 
 
 @dataclass(frozen=True)
