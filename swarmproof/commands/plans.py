@@ -47,11 +47,11 @@ class RunCommand(typer.core.TyperCommand):
         for sentence in dict.fromkeys(answer.warnings):
             Printer().warn(sentence)
         ctx.meta[LAUNCH] = answer.launch
-        return super().parse_args(ctx, [word for word in answer.for_run if not self.is_ignored(word)])
+        return super().parse_args(ctx, self.usable(answer.for_run))
 
-    def is_ignored(self, word: str) -> bool:
-        """Whether this command has no use for an argument that was translated from Locust's."""
-        return False
+    def usable(self, words: list[str]) -> list[str]:
+        """Return the arguments that this command acts on. Some were translated from Locust's."""
+        return words
 
     def value_counts(self) -> dict[str, int]:
         """How many values each of its own options takes."""

@@ -2,6 +2,7 @@
 
 import contextlib
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Annotated, Any, Final
 
 import typer
@@ -10,11 +11,15 @@ from swarmproof.commands.options import Host, Options
 from swarmproof.commands.plans import LAUNCH, OPENER, RunCommand
 
 _EXIT_FAILED: Final = 1
-#: The options of a run that say how much load there is. Locust's settings may hold them, and they are ignored.
+#: The options of a run that say how much load there is. Locust's settings may hold them, so they are not refused.
 _OF_LOAD: Final = (
     *("--users=", "--spawn-rate=", "--run-time=", "--workers=", "--threshold=", "--web", "--only-summary"),
     *("--expect-workers=", "--master-bind-host=", "--master-bind-port="),
 )
+#: These are no different from what it does, and a command line of Locust implies them.
+_ONE_USER: Final = ("--users=1", "--spawn-rate=1")
+#: Those of swarmproof, which arrive as values of -o.
+_LOAD_OPTIONS: Final = ("rate", "arrivals", "iterations", "engine", "depth", "busy-poll", "threshold")
 
 
 @contextlib.contextmanager
@@ -40,8 +45,16 @@ class TryCommand(RunCommand):
         with _failing_on_mistakes():
             return super().parse_args(ctx, args)
 
-    def is_ignored(self, word: str) -> bool:
-        return word.startswith(_OF_LOAD)
+    def usable(self, words: list[str]) -> list[str]:
+        from swarmproof.report.text.printer import Printer
+
+        ignored = [word.partition("=")[0] for word in words if word.startswith(_OF_LOAD) and word not in _ONE_USER]
+        options = (value.partition("=")[0] for flag, value in pairwise(words) if flag == "-o")
+        ignored += [f"--{name}" for name in options if name in _LOAD_OPTIONS]
+        if ignored:
+            flags = ", ".join("--processes" if flag == "--workers" else flag for flag in dict.fromkeys(ignored))
+            Printer().warn(f"`try` ignores {flags}: it has one user of each class, and no master or workers")
+        return [word for word in words if not word.startswith(_OF_LOAD)]
 
 
 def try_(
@@ -55,7 +68,8 @@ def try_(
         int, typer.Option(metavar="N", min=1, help="Run N users of each class, one after another, before the readers.")
     ] = 1,
     task_timeout: Annotated[
-        str, typer.Option(metavar="TIME", help="Stop a task or hook that takes longer than this.")
+        str,
+        typer.Option(metavar="TIME", help="Stop a task or hook that takes longer than this, apart from its sleeps."),
     ] = "10s",
     options: Options = None,
     verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Print every request and reply.")] = False,

@@ -17,12 +17,21 @@ from swarmproof.load.locust_adapter.users import enclosing_sets
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
 
 #: The longest `self.wait()` within a task. Without any, a task that polls would flood the server.
-_POLL_S: Final = 0.1
+BRIEF_WAIT_S: Final = 0.1
+
+#: A user or task set class, and one of its tasks.
+TaskKey = tuple[type, Any]
 
 
 class Observer(Protocol):
-    def begin(self, name: str, function: Any) -> None:
-        """A task or a task set's hook begins."""
+    def begin(self, name: str, function: Any, *, is_optional: bool = False) -> None:
+        """A task set's hook begins. An optional one is left out if nothing happens in it."""
+
+    def begin_task(self, name: str, function: Any, key: TaskKey) -> None:
+        """A task begins."""
+
+    def note_return(self) -> None:
+        """The task has ended without an exception."""
 
     def skip_wait(self, seconds: float) -> None:
         """The think time after a task is skipped."""
@@ -30,8 +39,8 @@ class Observer(Protocol):
     def stoppable(self) -> AbstractContextManager[None]:
         """The context of a task or task set, which is left early when a step takes too long."""
 
-    def after_tasks(self) -> None:
-        """Return when the user is to stop."""
+    def after_tasks(self) -> bool:
+        """Wait for the other classes. Return True after a call of `retry`, or False when the user is to stop."""
 
 
 class NoUsers:
@@ -67,14 +76,42 @@ class TaskWalk:
 
     def __init__(self, user_class: type, selected: str, observer: Observer, *, fresh_session: bool = False) -> None:
         self._user_class, self._selected, self._observer = user_class, selected, observer
-        #: Pairs of a user or task set class and its task.
-        self.begun: set[tuple[type, Any]] = set()
+        self.begun: set[TaskKey] = set()
+        #: The tasks of the latest `retry`, and how many entries all its calls took from `begun`.
+        self._retried: set[TaskKey] = set()
+        self._reopened = 0
+        #: The tasks that ended without an exception, such as that of `interrupt()`.
+        self._returned: set[TaskKey] = set()
         self._scheduled: set[str] = set()
         self._entered: list[type] = []
         self._fresh_session = fresh_session
         #: Whether the current user has begun a task.
         self.has_task = False
         self._is_in_step = False
+
+    @property
+    def progress(self) -> int:
+        """Grows whenever a task that was due begins."""
+        return len(self.begun) + self._reopened
+
+    def retry(self, user: Any, tasks: set[TaskKey]) -> bool:
+        """Make these tasks due again, and return whether any is."""
+        leaves = _leaves(type(user), _tasks_of(user), set())
+        self._retried = {key for key in leaves if key in tasks and not self._only_ends_sequence(*key)}
+        enclosing = {
+            (holder, task)
+            for holder, task in self.begun
+            if is_task_set(task) and self._retried.intersection(_leaves(task, _tasks_of(task), set()))
+        }
+        reopened = self.begun & (self._retried | enclosing)
+        self.begun -= reopened
+        self._reopened += len(reopened)
+        return bool(self._retried)
+
+    def _only_ends_sequence(self, holder: type, task: Any) -> bool:
+        """A final `interrupt()` has already run after the others, and is no reason to repeat them."""
+        is_last = issubclass(holder, SequentialTaskSet) and task is _tasks_of(holder)[-1]
+        return is_last and (holder, task) not in self._returned
 
     def names(self, user: Any) -> list[str]:
         """Return the names of all tasks of a user."""
@@ -105,7 +142,10 @@ class TaskWalk:
         order, sleep, chosen = self._order(task_set, holder), task_set._sleep, list[Any]()
         is_in_sequence = any(isinstance(one, SequentialTaskSet) for one in enclosing_sets(task_set))
 
+        execute, is_executing = task_set.execute_task, False
+
         def get_next_task() -> Any:
+            nonlocal order
             if (task := next(order, None)) is not None:
                 if self._fresh_session and self.has_task and not is_in_sequence:
                     raise VisitOver
@@ -113,24 +153,39 @@ class TaskWalk:
                 return task
             if not is_root:
                 raise InterruptTaskSet
-            self._observer.after_tasks()
-            raise StopUser
+            if not self._observer.after_tasks():
+                raise StopUser
+            order = self._order(task_set, holder)
+            return get_next_task()
 
-        def execute_next_task() -> None:
-            task = task_set._task_queue.popleft()
+        def execute_task(task: Any) -> None:
+            nonlocal is_executing
+            if is_executing:  # a task calls another
+                execute(task)
+                return
             if not (chosen and chosen.pop() is task):  # from `schedule_task`, with which a task can repeat itself
                 if (name := self._name(holder, task)) in self._scheduled:
                     return
                 self._scheduled.add(name)
-            self._execute(task_set, holder, task)
+            is_executing = True
+            try:
+                self._execute(execute, holder, task)
+            finally:
+                is_executing = False
 
         def sleep_briefly(seconds: float) -> None:
             if not self._is_in_step:
                 self._observer.skip_wait(seconds)
-            sleep(min(seconds, _POLL_S) if self._is_in_step else 0)
+            task_set.user._cp_last_wait_time = 0  # or `constant_pacing` would add the skipped time to its next wait
+            sleep(min(seconds, BRIEF_WAIT_S) if self._is_in_step else 0)
 
         patches.replace(task_set, "get_next_task", get_next_task)
-        patches.replace(task_set, "execute_next_task", execute_next_task)
+        patches.replace(task_set, "execute_task", execute_task)
+        if is_root or type(task_set).execute_next_task is TaskSet.execute_next_task:
+            patches.replace(task_set, "execute_next_task", lambda: execute_task(task_set._task_queue.popleft()))
+        else:
+            name, override = f"{holder.__name__}.execute_next_task", task_set.execute_next_task
+            patches.replace(task_set, "execute_next_task", partial(self._call_hook, name, override, is_optional=True))
         patches.replace(task_set, "_sleep", sleep_briefly)
         self._is_in_step = True
         for hook in ("on_start", "on_stop"):
@@ -138,11 +193,11 @@ class TaskWalk:
                 announced = partial(self._call_hook, f"{holder.__name__}.{hook}", getattr(task_set, hook))
                 patches.replace(task_set, hook, announced)
 
-    def _call_hook(self, name: str, hook: Callable[[], None]) -> None:
-        self._observer.begin(name, hook)
+    def _call_hook(self, name: str, hook: Callable[[], None], *, is_optional: bool = False) -> None:
+        self._observer.begin(name, hook, is_optional=is_optional)
         hook()
 
-    def _execute(self, task_set: Any, holder: type, task: Any) -> None:
+    def _execute(self, execute: Callable[[Any], None], holder: type, task: Any) -> None:
         if is_task_set(task):
             self.begun.add((holder, task))
         else:
@@ -150,7 +205,9 @@ class TaskWalk:
         self._entered.append(holder)
         try:
             with self._observer.stoppable():
-                task_set.execute_task(task)
+                execute(task)
+                self._returned.add((holder, task))
+                self._observer.note_return()
         except (RescheduleTask, RescheduleTaskImmediately):
             pass  # they differ only in the think time
         finally:
@@ -158,9 +215,9 @@ class TaskWalk:
             self._is_in_step = False
 
     def _begin(self, holder: type, task: Any) -> None:
-        self.begun.add((holder, getattr(task, "__func__", task)))
+        self.begun.add(key := (holder, getattr(task, "__func__", task)))
         self._is_in_step = self.has_task = True
-        self._observer.begin(self._name(holder, task), task)
+        self._observer.begin_task(self._name(holder, task), task, key)
 
     def _order(self, task_set: Any, holder: type) -> Iterator[Any]:
         is_due = partial(self._is_due, holder)
@@ -180,6 +237,10 @@ class TaskWalk:
                 if task not in self._entered and (not self._selected or any(map(is_due, tasks[place:]))):
                     yield task
         else:
+            returned = [task for task in tasks if (holder, task) in self._returned]
+            if holder is not self._user_class and any(map(is_due, returned)):
+                # A task is retried in a new instance of its set, which lacks what the others had stored.
+                yield from [task for task in returned if (holder, task) not in self._retried]
             for task in tasks:
                 before = -1
                 # A task set that interrupted itself is entered again, but a sequence would only repeat its start.

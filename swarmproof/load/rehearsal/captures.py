@@ -110,6 +110,7 @@ class Capture:
     is_evidence: bool = False
     #: Those of the ledgers' blocks in which it was sent.
     refs: tuple[str, ...] = ()
+    diverted_to: str = ""
 
     def secrets(self) -> list[str]:
         lines = b"\r\n".join([self.traffic.opening, self.traffic.greeting]).decode("latin-1").split("\r\n")
@@ -167,4 +168,6 @@ class Capture:
             is_consequence=self.is_consequence or hasattr(self.raised, "is_in_journal"),
             is_login=self.is_login,
             is_evidence=self.is_evidence,
+            name=safe_text(self.key[1], LINE_CHARS, credentials) if self.diverted_to else "",
+            diverted_to=safe_text(self.diverted_to, LINE_CHARS, credentials),
         )

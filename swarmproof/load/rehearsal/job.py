@@ -5,17 +5,21 @@ from typing import Any, Final
 import gevent
 from locust import events
 
+from swarmproof.load.fleet.recording.script_source import is_script_function
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
+from swarmproof.load.locust_adapter.runtime.sleeps import intercept_sleeps
 from swarmproof.load.locust_adapter.task_walk import NoUsers, walk_task_sets
 from swarmproof.load.own_options import own_name
 from swarmproof.load.rehearsal.console import DebuggerConsole
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import Journal
+from swarmproof.load.rehearsal.sleeps import ScriptSleeps
+from swarmproof.load.rehearsal.time_limit import TimeLimits
 from swarmproof.load.rehearsal.users import rehearse_users
 from swarmproof.records.examples.steps import Finished, write_entry
 
@@ -31,12 +35,15 @@ def rehearse_instead_of_loading(job: TryJob) -> None:
 class _Listeners:
     def __init__(self, job: TryJob) -> None:
         self._job, self._journal = job, Journal(is_verbose=job.is_verbose)
+        self._limits = TimeLimits(job.task_timeout_s)
         self._environment: Any = None
         self._users: Any = None  # the greenlet that runs them
 
     def install(self) -> None:
         journal = Rehearsal.journal = self._journal
         walk_task_sets()
+        intercept_sleeps(ScriptSleeps(journal, self._limits).sleeping)
+        gevent.Greenlet.add_spawn_callback(journal.on_spawn)
         debug_on(DebuggerConsole(self._job.commands_pipe), self._on_break)
         prepend_listener(events.init, self._before_init)
         after_listeners(events.init, self._after_init)
@@ -77,7 +84,9 @@ class _Listeners:
             self._users = gevent.spawn(self._run_users)
 
     def _run_users(self) -> None:
-        rehearse_users(self._environment, self._job, self._journal)
+        handlers = self._environment.runner.custom_messages.values()
+        self._journal.expects_messages = any(is_script_function(handler) for handler, _ in handlers)
+        rehearse_users(self._environment, self._job, self._journal, self._limits)
         self._environment.runner.quit()
 
     def _on_stopping(self, **_: Any) -> None:

@@ -20,6 +20,7 @@ from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchang
 from swarmproof.load.fleet.recording.observers import is_observing
 from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
+from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.load.rehearsal.captures import Capture, Traffic
 from swarmproof.load.rehearsal.variables import script_frames, values_at
@@ -40,6 +41,8 @@ _MAX_WRITES: Final = 1_000
 #: So many requests are shown as the evidence for one problem.
 _MAX_EVIDENCE: Final = 3
 _UNREPORTED: Final = "sent, but never reported: catch_response=True needs a `with` block"
+#: The modules in which a greenlet waits for another one.
+_SYNCHRONIZATION: Final = ("threading", "queue", "gevent.thread", "gevent.lock", "gevent.queue", "gevent.event")
 
 
 @dataclass
@@ -57,6 +60,20 @@ class OpenStep:
     is_logging_in: bool = False
     #: The script's lines in which a reader or invariant raised.
     statements: list[str] = field(default_factory=list)
+    #: A task passes only if it reports a request.
+    is_task: bool = False
+    #: Whether the task ended without an exception, such as that of `interrupt()`.
+    has_returned: bool = False
+    #: Whether it was a task that ended by itself, without a request, a problem or a greenlet.
+    was_silent: bool = False
+    was_stopped: bool = False
+    has_spawned: bool = False
+    #: Whether it was reported as not tried, although a greenlet that it started may still send a request.
+    awaits_greenlet: bool = False
+    #: How long the script has slept in it, where it last did, and whether it is stopped for that.
+    slept_s: float = 0.0
+    last_sleep: object = None
+    has_overslept: bool = False
 
     def add_origin(self, error: BaseException) -> None:
         self.statements = script_lines(reversed(script_frames(error)))
@@ -103,6 +120,11 @@ def script_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
     ]
 
 
+def is_synchronizing(frame: FrameType) -> bool:
+    """Whether the frame belongs to a lock, barrier, event or queue."""
+    return str(frame.f_globals.get("__name__")).replace("_gevent_c", "") in _SYNCHRONIZATION  # compiled modules
+
+
 def _is_websocket(session: Any) -> bool:
     return hasattr(session, "frame")
 
@@ -119,6 +141,8 @@ class Journal:
         self.has_activity = False
         #: Whether only some tasks or classes were selected.
         self.is_partial = False
+        #: Whether the script has a handler for messages between a master and its workers.
+        self.expects_messages = False
         #: The types and lines of the exceptions that steps have reported.
         self.reported: set[tuple[str, str]] = set()
         self._background = OpenStep(Step("", "background"), is_optional=True)
@@ -220,6 +244,11 @@ class Journal:
             unquoted = [line for line in step.statements if line.partition("  ")[2] not in problems[-1]]
             problems[-1] = "\n".join([problems[-1], *unquoted])
         self._add_violations(step)
+        if step.is_task and step.result.was_tried and not (step.captures or step.result.problems):
+            step.note("not tried: no request", was_tried=False)
+            step.was_silent, step.awaits_greenlet = not (step.was_stopped or step.has_spawned), step.has_spawned
+            step.result.may_need_others |= step.has_returned
+        step.result.may_need_others |= self.expects_messages and bool(step.result.owner)
         if step.captures or step.result.problems or step.result.notes or not step.is_optional:
             self.has_failure |= step.result.has_failed
             secrets = dict.fromkeys(secret for capture in step.captures for secret in capture.secrets())
@@ -259,8 +288,9 @@ class Journal:
         place = _calling_place()
         took = event.get("response_time")
         took_ms = float(took) if isinstance(took, Real) and not is_push else None
-        key = (str(request_type), str(name), raw.status, raw.error, place)
-        capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push)
+        diverted_to = diversion_of(event.get("url"), response) if is_http and step.result.owner else ""
+        key = (str(request_type), str(name), raw.status, raw.error, place, diverted_to)
+        capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push, diverted_to=diverted_to)
         capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)
         capture.has_failed_setup = isinstance(exception, SetupFailed)
         cause = exception.cause if capture.has_failed_setup else exception
@@ -276,6 +306,17 @@ class Journal:
         self._add_violations(step)
         self.has_failure |= bool(exception)
         self.has_activity |= not is_observing()
+        self._credit_spawner()
+
+    def on_spawn(self, greenlet: Any) -> None:
+        if (actor := getattr(getcurrent(), "rehearsal_actor", None)) and actor.step:
+            greenlet.rehearsal_origin, actor.step.has_spawned = actor.step, True
+
+    def _credit_spawner(self) -> None:
+        for greenlet in lineage(getcurrent()):
+            if (step := getattr(greenlet, "rehearsal_origin", None)) and step.awaits_greenlet:
+                step.awaits_greenlet, notes = False, ["its greenlet has now sent a request"]
+                self._close(OpenStep(replace(step.result, notes=notes, was_tried=True, may_need_others=False)))
 
     def on_http_call(self, _session: Any, arguments: dict[str, Any], send: Callable[[], Any]) -> Any:
         """Send the request of an HTTP session, and watch for its with-block if it needs one."""
@@ -291,7 +332,7 @@ class Journal:
         kept, limit = step.captures, _MAX_VERBOSE_REQUESTS if self._is_verbose else _MAX_REQUESTS
         if kept and kept[-1].key == capture.key and not self._is_verbose:
             capture.count += kept.pop().count
-        elif len(kept) > limit and (len(kept) > 2 * limit or not kept[-1].raw.error):
+        elif len(kept) > limit and (len(kept) > 2 * limit or not (kept[-1].raw.error or kept[-1].diverted_to)):
             step.result.omitted_requests += kept.pop().count
         kept.append(capture)
 
@@ -314,6 +355,9 @@ class Journal:
         if not vars(exception).get("is_in_journal"):
             vars(exception)["is_in_journal"] = True
             self.current.add_values(exception)
+            frames = [frame for frame, _ in walk_tb(exception.__traceback__)]
+            lacks_reply = any(map(is_users, frames)) and not (self.current.captures or self.current.unreported)
+            self.current.result.may_need_others |= lacks_reply or any(map(is_synchronizing, frames[-1:]))
             title = title or ": ".join(filter(None, (place.exception, str(exception))))
             self.current.fail("\n".join([title, *reversed(script_lines(walk_tb(exception.__traceback__)))]))
 

@@ -36,6 +36,24 @@ class TimeLimits:
     def cancel(self) -> None:
         self._running.pop(gevent.getcurrent(), None)
 
+    def applies(self) -> bool:
+        """Whether the current greenlet has a limit, and has not been stopped for it."""
+        return self._running.get(gevent.getcurrent(), (0, None))[1] is not None
+
+    def expire(self) -> None:
+        """End the time of the current greenlet."""
+        self._running[gevent.getcurrent()] = 0, self._running[gevent.getcurrent()][1]
+
+    @contextlib.contextmanager
+    def suspended(self) -> Iterator[None]:
+        """Do not count the time that the current greenlet spends in this block."""
+        deadline, on_overdue = self._running.pop(gevent.getcurrent())
+        left_s = deadline - time.monotonic()
+        try:
+            yield
+        finally:
+            self._running[gevent.getcurrent()] = time.monotonic() + left_s, on_overdue
+
     @contextlib.contextmanager
     def enforced(self) -> Iterator[None]:
         timer = gevent.get_hub().loop.timer(_POLL_S, _POLL_S)

@@ -1,17 +1,19 @@
 """Takes one user of each class through its hooks and tasks.
 
 The classes start one after another. As in a run, one may depend on another: so the next starts early if a step waits,
-and no user stops before all have run their tasks. With `--repeat`, all of that happens again with new users.
+and no user stops before all have run their tasks. Tasks that sent nothing then run again, as the others may have given
+them work. With `--repeat`, all of that happens again with new users.
 Of a `Load`, only `fresh_session` applies: each task or sequence then has a new user.
 """
 
 import contextlib
 import inspect
+import math
 import re
 import sys
 import time
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from types import FrameType
 from typing import Any, Final
@@ -24,14 +26,14 @@ from locust.exception import StopTest, StopUser
 from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.recording.pending_checks import has_pending_check
-from swarmproof.load.fleet.recording.script_exceptions import is_ours, place_of
+from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
-from swarmproof.load.locust_adapter.task_walk import TaskWalk
+from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
 from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
-from swarmproof.load.rehearsal.journal import Journal, OpenStep, script_lines
+from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
 
 #: After a step has taken this long, the next class starts.
@@ -48,7 +50,10 @@ class ClassRehearsal:
         self._fresh_session = fresh_session
         self._leftovers: Leftovers | None = None
         self._walk = TaskWalk(user_class, selected, self, fresh_session=fresh_session)
-        self.has_run_tasks, self.may_stop = Event(), Event()
+        self.has_run_tasks, self._may_go_on = Event(), Event()
+        self._may_stop = False
+        self.greenlet: Any = None
+        self._latest_steps: dict[TaskKey, OpenStep] = {}
         self.task_names: list[str] = []
         self.is_selected = self._was_killed = False
         self._began = 0.0
@@ -63,23 +68,45 @@ class ClassRehearsal:
         is_complete = self._class.fixed_count == self._journal.user_number
         return self._user is not None and not (is_complete or self._is_last or self._lacks_row or self._was_killed)
 
+    @property
+    def silent_tasks(self) -> set[TaskKey]:
+        return {key for key, step in self._latest_steps.items() if step.was_silent}
+
+    def start(self, runner: Any) -> None:
+        self.greenlet = gevent.spawn(self._run, runner)
+
+    def retry_silent_tasks(self, runner: Any) -> None:
+        """The user that waits runs them, or else a new one."""
+        if self._user is None or self._was_killed or not self._walk.retry(self._user, self.silent_tasks):
+            return
+        self.has_run_tasks.clear()
+        if self.greenlet.dead:
+            self.start(runner)
+        else:
+            self._may_go_on.set()
+
+    def stop(self) -> None:
+        self._may_stop = True
+        self._may_go_on.set()
+        self.greenlet.join()
+
     def wait_while_active(self) -> None:
         """Return when it has run its tasks, or one of its steps is waiting."""
         while not self.has_run_tasks.wait(_HEAD_START_S) and time.monotonic() - self._began < _HEAD_START_S:
             pass
 
-    def run(self, runner: Any) -> None:
+    def _run(self, runner: Any) -> None:
         """A user that stops itself is replaced for the remaining tasks."""
         try:
             self._leftovers = Leftovers() if self._fresh_session else None
             while self._spawn(runner):
-                before = len(self._walk.begun)
+                before = self._walk.progress
                 self._user.greenlet.join()
                 if self._leftovers is not None:
                     self._leftovers.remove(self._user)
                     self._journal.age_secrets()
                 is_over = self.has_run_tasks.is_set() or self._was_killed
-                if is_over or len(self._walk.begun) == before or not self._remaining():
+                if is_over or self._walk.progress == before or not self._remaining():
                     break
         finally:
             self.has_run_tasks.set()
@@ -126,19 +153,21 @@ class ClassRehearsal:
     def _stop_user(self, on_stop: Any) -> None:
         end = sys.exception()
         self._was_killed = isinstance(end, gevent.GreenletExit)  # the script has ended the test
-        if isinstance(end, StopUser | StopTest) and not (self.may_stop.is_set() or isinstance(end, VisitOver)):
+        if isinstance(end, StopUser | StopTest) and not (self._may_stop or isinstance(end, VisitOver)):
             place = place_of(end, end.__traceback__)
             text = f"{': '.join(filter(None, (place.exception, str(end))))} ({place.line})"
-            has_task = self._walk.has_task if self._fresh_session else self._walk.begun
+            has_task = self._walk.has_task if self._fresh_session else self._walk.progress
             lacks_row = isinstance(end, StopIteration)
             if has_task and not lacks_row:
                 self._journal.current.note(f"the user stopped: {text}")
-            elif self._walk.begun and lacks_row:
+            elif self._walk.progress and lacks_row:
                 self._journal.current.note(text, was_tried=False)
             elif self._ends_repeats(end):
                 return  # its `on_stop` would lack the row too
             else:
-                self._journal.current.fail(f"the user stopped before its first task: {text}")
+                step = self._journal.current
+                step.fail(f"the user stopped before its first task: {text}")
+                step.result.may_need_others = not (step.captures or lacks_row)
         if self._leftovers is not None and not self._was_killed:
             with self.stoppable():
                 self._begin("background", is_optional=True)
@@ -185,18 +214,35 @@ class ClassRehearsal:
 
     def _on_overdue(self, step: OpenStep, frames: list[FrameType]) -> None:
         self._is_last = True  # each further user would take as long
+        step.was_stopped = True
         limit = f"{self._limits.limit_s:g} s"
         if any(frame.f_code.co_name == "listen" and is_ours(frame) for frame in frames):
             step.note(f"stopped listening after {limit}")
-        else:
-            lines = script_lines((frame, frame.f_lineno or frame.f_code.co_firstlineno) for frame in frames)
+            return
+        lines = script_lines((frame, frame.f_lineno or frame.f_code.co_firstlineno) for frame in frames)
+        # gevent's compiled events and queues have no frames.
+        step.result.may_need_others = step.has_overslept or is_users(frames[0]) or is_synchronizing(frames[0])
+        overslept = f"was stopped after sleeping for {step.slept_s:.0f} s; if it needs longer, raise --task-timeout"
+        if not step.has_overslept:
             step.fail("\n".join([f"did not return within {limit} (--task-timeout), and was stopped", *lines]))
+        elif step.is_task:  # a task may loop for the whole run, whereas a hook must end
+            step.note(f"not tried to its end: it {overslept}", was_tried=False)
+        else:
+            step.fail("\n".join([overslept, *lines]))
 
     # The observer of its `TaskWalk`.
 
-    def begin(self, name: str, function: Any) -> None:
-        self._begin(name, is_optional=False)
+    def begin(self, name: str, function: Any, *, is_optional: bool = False) -> None:
+        self._begin(name, is_optional=is_optional)
         self._check_runnable(function)
+
+    def begin_task(self, name: str, function: Any, key: TaskKey) -> None:
+        self.begin(name, function)
+        step = self._latest_steps[key] = self._journal.current
+        step.is_task = True
+
+    def note_return(self) -> None:
+        self._journal.current.has_returned = True
 
     def skip_wait(self, seconds: float) -> None:
         self._journal.current.result.think_s = float(seconds or 0)
@@ -204,19 +250,20 @@ class ClassRehearsal:
     def stoppable(self) -> contextlib.AbstractContextManager[None]:
         return contextlib.suppress(Overdue)
 
-    def after_tasks(self) -> None:
+    def after_tasks(self) -> bool:
         self._limits.cancel()
         self._journal.begin(self._name, "idle", is_optional=True)
         self.has_run_tasks.set()
-        self.may_stop.wait()
+        self._may_go_on.wait()
+        self._may_go_on.clear()
+        return not self._may_stop
 
 
 def next_payload(user: Any) -> None:
     user.client.request(user.next_payload(), user.request_name)
 
 
-def rehearse_users(environment: Any, job: TryJob, journal: Journal) -> None:
-    limits = TimeLimits(job.task_timeout_s)
+def rehearse_users(environment: Any, job: TryJob, journal: Journal, limits: TimeLimits) -> None:
     # Locust keeps the classes of the command line in no particular order.
     in_order = dict.fromkeys([*environment.available_user_classes.values(), *environment.user_classes])
     due = [each for each in in_order if each in environment.user_classes and (each.weight or each.fixed_count)]
@@ -235,20 +282,27 @@ def rehearse_users(environment: Any, job: TryJob, journal: Journal) -> None:
 
 
 def _run_classes(classes: list[ClassRehearsal], runner: Any, limits: TimeLimits) -> None:
-    greenlets = []
     try:
         with limits.enforced():
-            for rehearsal in classes:
-                greenlets.append(gevent.spawn(rehearsal.run, runner))
-                rehearsal.wait_while_active()
-            gevent.wait([rehearsal.has_run_tasks for rehearsal in classes])
-            for rehearsal, greenlet in reversed(list(zip(classes, greenlets, strict=True))):
-                rehearsal.may_stop.set()
-                greenlet.join()
+            _run_round(classes, ClassRehearsal.start, runner)
+            before = math.inf
+            # A task that now sends something may in turn give work to another.
+            while 0 < (silent := sum(len(rehearsal.silent_tasks) for rehearsal in classes)) < before:
+                before = silent
+                _run_round(classes, ClassRehearsal.retry_silent_tasks, runner)
+            for rehearsal in reversed(classes):
+                rehearsal.stop()
     finally:
-        gevent.killall(greenlets)
+        gevent.killall([rehearsal.greenlet for rehearsal in classes if rehearsal.greenlet is not None])
         for rehearsal in classes:
             rehearsal.report_remaining()
+
+
+def _run_round(classes: list[ClassRehearsal], begin: Callable[[ClassRehearsal, Any], None], runner: Any) -> None:
+    for rehearsal in classes:
+        begin(rehearsal, runner)
+        rehearsal.wait_while_active()
+    gevent.wait([rehearsal.has_run_tasks for rehearsal in classes])
 
 
 def _check_selection(classes: list[ClassRehearsal], selected: str, journal: Journal) -> None:

@@ -49,6 +49,9 @@ class Request:
     is_login: bool = False
     #: Whether its reply led to the step's problem. Without any such request, the latest is shown.
     is_evidence: bool = False
+    #: The unrelated path that a redirect led to, and the name of such a request.
+    diverted_to: str = ""
+    name: str = ""
 
     @property
     def sent(self) -> str:
@@ -93,6 +96,10 @@ class Step:
     details: list[tuple[str, str]] = field(default_factory=list)
     #: Whether a write was sent and acknowledged, but is in none of the reader's replies.
     lacks_sent_write: bool = False
+    #: By how much the script's sleeps in it were shortened.
+    skipped_sleep_s: float = 0.0
+    #: Whether the lack of a master or of other users could be why it failed or was not tried.
+    may_need_others: bool = False
 
     @property
     def has_failed(self) -> bool:
@@ -108,6 +115,11 @@ class Began:
 
 
 @dataclass
+class Alive:
+    """A step sleeps, and so may take longer than its time limit."""
+
+
+@dataclass
 class DebuggerOutput:
     text: str
     #: Whether the debugger now waits for a command.
@@ -119,8 +131,8 @@ class Finished:
     """Locust has reported everything."""
 
 
-Entry = Step | Began | DebuggerOutput | Finished
-_KINDS: Final[dict[str, Any]] = {kind.__name__: kind for kind in (Step, Began, DebuggerOutput, Finished)}
+Entry = Step | Began | Alive | DebuggerOutput | Finished
+_KINDS: Final[dict[str, Any]] = {kind.__name__: kind for kind in (Step, Began, Alive, DebuggerOutput, Finished)}
 
 
 def write_entry(entry: Entry) -> None:

@@ -7,6 +7,7 @@ from itertools import zip_longest
 from typing import Any, Final
 
 from swarmproof.records.examples.steps import DENIED, HTML_MARK, Request, Step
+from swarmproof.records.periods import show_s
 from swarmproof.records.plain_text import printable
 
 _NAME_WIDTH: Final = 20
@@ -35,6 +36,8 @@ def step_lines(
         error, status = request.exchange.error, request.exchange.status
         is_suspect = _is_suspect(request, step)
         lines.append(_request_line(request, has_place=is_suspect or is_verbose))
+        if request.diverted_to and not error:
+            lines.append(f"REDIRECTED away from {request.name} to {request.diverted_to}")
         if error and _failure(request) in shown and not is_verbose:
             lines[-1] = f"{lines[-1].rstrip()}   as above"
             explained.append(error)
@@ -67,6 +70,9 @@ def step_lines(
     if step.has_failed or step.user_number > 1:
         lines += _circumstances(step, is_verbose=is_verbose, has_bodies=has_bodies)
     lines += step.notes if step.owner else ()
+    if step.skipped_sleep_s:
+        advice = "; if the server needs that time, raise --task-timeout" if step.has_failed else ""
+        lines.append(f"skipped {show_s(step.skipped_sleep_s)} of sleep{advice}")
     lines = lines or ["no request" if step.owner else "ok"]
     name = f"  {step.name}" if step.owner else step.name
     if len(name) >= _NAME_WIDTH:

@@ -91,12 +91,8 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
                 supervisor.close()
             shutil.rmtree(folder, ignore_errors=True)
     tally = output.tally
-    for line in tally.lines(options.repeat, run_time_s):
+    for line in (*tally.lines(options.repeat, run_time_s), *tally.summary()):
         printer.evidence(line)
-    steps = f"{len(tally.tried)} step{'s' * (len(tally.tried) != 1)}"
-    passed = f"{steps} passed" + (f", and {tally.untried} could not be tried" if tally.untried else "")
-    names = ", ".join(dict.fromkeys(name for _, name in tally.failed))
-    printer.evidence(f"{len(tally.failed)} of {steps} failed: {names}" if tally.failed else passed)
     return bool(tally.tried) and not tally.failed
 
 

@@ -2,10 +2,11 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.records.examples.steps import Request, Step
 from swarmproof.records.periods import show_s
 
@@ -19,7 +20,10 @@ class Tally:
     def __init__(self) -> None:
         #: By owner and name, how often a step was tried, and how often it failed.
         self.tried, self.failed = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
-        self._untried: set[tuple[str, str]] = set()
+        self._untried: dict[tuple[str, str], None] = {}
+        self._may_need_others: set[tuple[str, str]] = set()
+        #: The first unrelated page to which each step was redirected.
+        self._diverted: dict[tuple[str, str], str] = {}
         self._causes: dict[tuple[str, str], set[frozenset[str]]] = defaultdict(set)
         #: By the script's line, the latest request of a step that passed.
         self._passed: dict[str, Request] = {}
@@ -27,8 +31,8 @@ class Tally:
         self._think_s: dict[str, tuple[float, float]] = {}
 
     @property
-    def untried(self) -> int:
-        return len(self._untried - self.tried.keys())
+    def untried(self) -> list[tuple[str, str]]:
+        return [key for key in self._untried if key not in self.tried]
 
     def add(self, step: Step) -> bool:
         """Count a step, and return whether it is to be shown."""
@@ -36,15 +40,22 @@ class Tally:
         if step.think_s:
             known = (*self._think_s.get(step.owner, ()), step.think_s)
             self._think_s[step.owner] = min(known), max(known)
+        if step.may_need_others and (step.has_failed or not step.was_tried):
+            self._may_need_others.add(key)
+        pages = [request.diverted_to for request in step.requests if request.diverted_to]
+        if is_newly_diverted := bool(pages) and key not in self._diverted:
+            self._diverted[key] = pages[0]
         if not (step.was_tried or step.has_failed):
             is_new = key not in self._untried
-            self._untried.add(key)
-            return is_first or is_new
+            self._untried[key] = None
+            return is_new or (is_first and bool(step.requests or not step.owner))
+        if not (step.may_need_others or self.failed[key]):
+            self._may_need_others.discard(key)
         self.tried[key] += 1
         self._users[step.owner] = step.user_number
         if not step.has_failed:
             self._passed |= {request.place: request for request in step.requests if request.place}
-            return is_first or self.tried[key] - 1 == self.failed[key] > 0
+            return is_first or is_newly_diverted or self.tried[key] - 1 == self.failed[key]
         self.failed[key] += 1
         causes, cause = self._causes[key], _cause(step)
         if is_new := cause not in causes and len(causes) < _MAX_FAILURES:
@@ -81,6 +92,31 @@ class Tally:
                 if run_time_s and span[1] > run_time_s:
                     text += f"; that exceeds the run time of {show_s(run_time_s)} (wait_time is in seconds)"
                 yield text
+
+    def summary(self) -> Iterator[str]:
+        """Yield the last lines of the output."""
+        if alone := [key for key in (*self.failed, *self.untried) if key in self._may_need_others]:
+            yield (
+                "`try` has one user of each class, and no master or workers; "
+                f"use `swarmproof run` if more is needed by {_names(alone)}"
+            )
+        diverted = [f"{'.'.join(key)} to {page}" for key, page in self._diverted.items() if key not in self.failed]
+        remarks = [f"{len(diverted)} REDIRECTED: {name_some(diverted)}"] if diverted else []
+        if self.untried:
+            remarks.append(f"{len(self.untried)} could not be tried: {_names(self.untried)}")
+        if self.failed:
+            yield from remarks
+            yield f"{len(self.failed)} of {_steps(len(self.tried))} failed: {_names(self.failed)}"
+        else:
+            yield "; ".join([f"{_steps(len(self.tried.keys() - self._diverted.keys()))} passed", *remarks])
+
+
+def _steps(count: int) -> str:
+    return f"{count} step{'s' * (count != 1)}"
+
+
+def _names(keys: Iterable[tuple[str, str]]) -> str:
+    return ", ".join(dict.fromkeys(name for _, name in keys))
 
 
 def _cause(step: Step) -> frozenset[str]:

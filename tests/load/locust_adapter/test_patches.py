@@ -79,6 +79,7 @@ SOMETIMES = {
     "os": "access lstat stat",
     "os._Environ": "__getitem__",
     "pdb": "set_trace",
+    **dict.fromkeys(("time", "gevent", "gevent.hub", "gevent.time"), "sleep"),
     "socket": "getaddrinfo",
     "gevent.socket": "getaddrinfo",
     "gevent._socketcommon": "getaddrinfo",
@@ -120,7 +121,7 @@ REPLACED = {
     "runners": "CPU_WARNING_THRESHOLD",
     "script_class": "__init__ on_start on_stop",
     "stats": "log_error log_request",
-    "task_set": "_sleep execute_next_task get_next_task on_start on_stop",
+    "task_set": "_sleep execute_next_task execute_task get_next_task on_start on_stop",
     "test_start": "fire",
     "user": "_taskset_instance on_stop run",
     "view_functions": "[]",
@@ -142,14 +143,14 @@ NAMESAKES = {
     *("registration.run", "base.__init_subclass__", "cls.__init__", "module.__getattr__"),
 }
 SCRIPT = """
-import __main__, colorsys, functools, locust, posix, swarmproof, traceback
+import __main__, colorsys, contextlib, functools, locust, posix, swarmproof, traceback
 from swarmproof import Ledger, Resource, invariant
 from swarmproof.load.locust_adapter import default_options, html_report, parsers, startup, task_walk
 from swarmproof.load.locust_adapter.channel import master_messages, spawn_jobs
 from swarmproof.load.locust_adapter.connections import name_lookups
 from swarmproof.load.locust_adapter.fast_requests import switch
 from swarmproof.load.locust_adapter.membership import dispatch
-from swarmproof.load.locust_adapter.runtime import debugger, path_watch, variable_watch
+from swarmproof.load.locust_adapter.runtime import debugger, path_watch, variable_watch, sleeps
 
 orders = Ledger("orders", read=lambda client: [])
 Resource("/notes/{id}", create="POST /notes", fields=["text"])
@@ -174,6 +175,7 @@ class Customer(locust.User):
         dispatch.Dispatch(self.environment.runner, print)
         dispatch.around_spawn_jobs(None, print)
         debugger.debug_on(None, print)
+        sleeps.intercept_sleeps(lambda seconds, _: contextlib.nullcontext(seconds))
         startup.load_without_working_directory()
         startup.wrap_logging_setup(print)
         name_lookups.intercept_lookups(print)

@@ -13,6 +13,8 @@ class Shop(BaseHTTPRequestHandler):
     def answer(self, body):
         if self.path == "/later":
             return 202, {}
+        if self.path in ("/private", "/ok/moved"):
+            return 302, "/ok/signin" if self.path == "/private" else "/ok/moved/"
         if self.path == "/session":
             return 200, {"unused": "hunter2Zq81LmPd7"}
         if self.path == "/admin":
@@ -56,6 +58,8 @@ class Shop(BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(data)))
+        if status == 302:
+            self.send_header("Location", reply)
         self.end_headers()
         self.wfile.write(data)
 
@@ -317,7 +321,7 @@ ENDLESS = """
 class Stuck(HttpUser):
     @task
     def waits(self):
-        time.sleep(3600)
+        gevent.event.Event().wait()
 
     @task
     def computes(self):
@@ -328,7 +332,7 @@ class Stuck(HttpUser):
     def swallows(self):
         while True:
             try:
-                time.sleep(3600)
+                gevent.event.Event().wait()
             except BaseException:
                 pass
 
@@ -336,7 +340,107 @@ class Late(HttpUser):
     tasks = [visit("never")]
 
     def on_start(self):
-        time.sleep(3600)
+        while True:
+            time.sleep(3600)
+"""
+GUARDED = """
+def guarded(name, needs, state):
+    def function(self):
+        if needs in state(self):
+            self.client.get(f"/ok/{name}")
+            state(self)[name] = True
+    function.__name__ = name
+    return function
+
+shared = {"start": True}
+
+class Editor(TaskSet):
+    tasks = [guarded("save", "edit", vars), guarded("edit", "_parent", vars), TaskSet.interrupt]
+
+class Wizard(SequentialTaskSet):
+    tasks = [visit("once"), TaskSet.interrupt]
+
+    def execute_next_task(self):
+        self.client.get("/ok/open")
+        super().execute_next_task()
+
+class Consumer(HttpUser):
+    tasks = [guarded("consume", "produce", lambda _: shared), visit("quit", stop)]
+
+class Visitor(HttpUser):
+    load = swarmproof.Load(users=1, fresh_session=True)
+    tasks = [guarded("look", "produce", lambda _: shared), visit("arrive")]
+
+class Writer(HttpUser):
+    wait_time = constant_pacing(1000)
+    tasks = [
+        guarded("delete", "publish", vars), guarded("publish", "draft", vars), guarded("draft", "client", vars),
+        guarded("never", "absent", vars), guarded("produce", "start", lambda _: shared), Editor, Wizard,
+    ]
+
+class Spawner(HttpUser):
+    @task
+    def spawns(self):
+        self.job = gevent.spawn_later(0.2, self.client.get, "/ok/spawned")
+
+    def on_stop(self):
+        self.job.join()
+
+def private(self):
+    self.client.get("/private")
+
+class Stock(HttpUser):
+    tasks = [private, visit("moved")]
+
+class Fast(FastHttpUser):
+    tasks = Stock.tasks
+
+class Ours(swarmproof.FastHttpUser):
+    tasks = Stock.tasks
+"""
+SLEEPERS = """
+import sched, threading
+from time import sleep as nap
+
+class Reader(HttpUser):
+    @task
+    def journey(self):
+        for number, sleep in enumerate([time.sleep, gevent.sleep, nap]):
+            sleep(600)
+            self.client.get(f"/ok/page{number}")
+
+class Poller(HttpUser):
+    @task
+    def poll(self):
+        began = time.monotonic()
+        for _ in range(4):
+            self.client.get("/ok/status")
+            nap(1)
+        assert time.monotonic() - began > 3.9
+
+class Looper(HttpUser):
+    @task
+    def loop(self):
+        while True:
+            self.client.get("/ok/loop")
+            nap(1)
+
+class Library(HttpUser):
+    @task
+    def library(self):
+        scheduler = sched.scheduler(delayfunc=time.sleep)
+        scheduler.enter(600, 1, print)
+        scheduler.run()
+
+class Team(HttpUser):
+    tasks = [visit("meet", lambda _: threading.Barrier(2).wait())]
+
+class Worker(HttpUser):
+    accounts = None
+
+    @task
+    def register(self):
+        self.client.get(self.accounts[0])
 """
 BREAKPOINT = """
 class Customer(HttpUser):

@@ -47,6 +47,7 @@ def test_each_task_runs_once_in_order(tmp_path):
         "test_stop /login /orders /mails"
     )
     assert "Authorization: Bearer ***" in output
+    assert not re.search("REDIRECTED|no master|be tried", output)
     assert re.findall(r"threshold p99\{(.*?)\}", output) == ["/chekout"]
 
 
@@ -87,6 +88,29 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
     assert not [(name, text) for name, texts in causes.items() for text in texts if text not in steps[name]], output
     assert steps["encrypted"].count("SSLError") == 1
     assert "pool exhausted" in output
+
+
+@pytest.mark.further
+def test_silent_tasks_run_again_and_redirects_do_not_pass(tmp_path):
+    code, output = try_script(tmp_path, scripts.GUARDED, "--processes", "2", "--rate", "5")
+    assert code == 0, output
+    once = ("draft", "publish", "delete", "produce", "consume", "quit", "look", "arrive", "save", "once", "spawned")
+    assert [path for path in once if served(tmp_path).count(path) != 1] == [], output
+    assert served(tmp_path).count("open") == 2
+    _, redirected, untried = next(line for line in output.splitlines() if "steps passed" in line).split("; ")
+    assert redirected.count("private to /ok/signin") == served(tmp_path).count("signin") == int(redirected[0]) == 3
+    assert untried.endswith(": never, Editor.interrupt, Wizard.interrupt")
+    assert re.findall("ignores (.*):", output) == ["--processes, --rate"]
+    assert re.findall("no master.* by (.*)", output) == ["never"]
+
+
+@pytest.mark.extended
+def test_sleeps_are_think_time_and_other_waits_are_not(tmp_path):
+    code, output = try_script(tmp_path, scripts.SLEEPERS, "--task-timeout", "2s")
+    assert (code, failed(output)) == (1, {"library", "meet", "register"}), output
+    assert [served(tmp_path).count(path) for path in ("page2", "status")] == [1, 4]
+    assert "could not be tried: loop\n" in output
+    assert set(re.findall("no master.* by (.*)", output)[0].split(", ")) == {"meet", "register", "loop"}
 
 
 @pytest.mark.extended
@@ -167,7 +191,7 @@ def test_the_debugger_works_on_a_terminal_beyond_the_time_limit(tmp_path):
 @pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_a_signal_leaves_nothing_behind(tmp_path, monkeypatch, number):
-    scripts.write_project(tmp_path, "class Slow(HttpUser):\n    tasks = [visit('a', lambda _: time.sleep(3600))]")
+    scripts.write_project(tmp_path, "class Slow(HttpUser):\n    tasks = [visit('a', lambda _: time.sleep(99))]")
     (temporary := tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(temporary))
     command = Command("try", "plan.toml", *PATIENT, directory=tmp_path)
