@@ -15,6 +15,7 @@ from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 import gevent
+from gevent import getcurrent
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
@@ -48,6 +49,7 @@ from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 
 if TYPE_CHECKING:
     from swarmproof.load.calls.answers import LongExchange
@@ -319,6 +321,7 @@ class Client(BaseClient):
                 if failure is None or allow_error(failure, allow_errors):
                     call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns)
+                    LATEST_REPLY.keep((getcurrent(), recording.request_type, name, call_ns, reply, request))
                     recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
                     if observer is not None:
                         observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))
@@ -386,6 +389,7 @@ class Client(BaseClient):
             self.connector.note_interruption(error, call.call_ns)
             raise error
         if allow_error(error, allow_errors):
+            LATEST_REPLY.keep((getcurrent(), self.recording.request_type, name, call.call_ns, call.reply, sent))
             self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, response=call.reply)
         else:
             error.sent, error.request_id = sent, call.request_id

@@ -24,6 +24,7 @@ from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
 from swarmproof.records.run.observations import Observation
 
@@ -34,6 +35,10 @@ _NAMED = 3
 _KEPT = 20
 _CHECK_THE_RESPONSE = "each followed a failed request: handle that failure at this line, or add --tolerate exceptions"
 _REPORT_IT = "see why these calls failed; to record them by name, pass the error as exception= to the `request` event"
+_SEE_THE_FAULT = (
+    "compare the reply before the exception with the server's log; "
+    "if the fault left the reply wrong, check it with catch_response or expect=, so that its request fails"
+)
 
 
 class _Unexplained(NamedTuple):
@@ -93,29 +98,43 @@ def assess(case: Case) -> Assessment | None:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
         finding = Finding.of(NAME, VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}")
         return answer([finding], evidence)
+    first = raised[(asserts or found)[0].place]
+    onset = ""
+    if (first_s := first.first_s) is not None and (fault := _fault_at_onset(case, accounting, first_s)):
+        evidence["began_at_fault"], delay_s = fault.title, first_s - fault.requested_ns // NS_PER_S
+        onset = f"beginning {f'{delay_s} s after' if delay_s > 1 else 'at'} the fault {fault.title}, "
     if asserts:
         place, message, *_ = asserts[0]
         sentence = f"an assert of the scenario failed in {place.task} ({place.line}){_said(message)}"
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
-        reason = f"{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
-        brief = f"an assert failed: {asserts[0]}{_others(asserts)}"
+        reason = f"{onset}{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
+        brief = f"{onset}an assert failed: {asserts[0]}{_others(asserts)}"
         subject = next(entry.place.exception for entry in in_order if entry.kind == FAILED_ASSERT)
         return answer([Finding.of(FAILED_ASSERT, INVALID, brief, subject=subject, details=reason)], evidence, example)
     kind, subject = in_order[0].kind, in_order[0].place.exception
     if omission := found[0].omission:
         doubt = omission.value.with_prefix(f"{_named([entry for entry in found if entry.omission])}, but ")
         return answer([Finding.from_message(kind, UNKNOWN, doubt, subject=subject)], evidence)
-    reason = f"the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
+    reason = f"{onset}the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
     is_unreported = bool(raised[found[0].place].calls_by_second(BROKEN_CALLS))
     step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
-    brief = f"the script raised {found[0]}{_others(found)}"
+    step = step or (_SEE_THE_FAULT if onset else "")
+    brief = f"{onset}the script raised {found[0]}{_others(found)}"
     finding = Finding.of(kind, UNKNOWN, brief, step, subject=subject, details=reason)
     # A load that never worked causes exceptions. Without a connection, `on_connect` has not stored what the tasks need.
     cause = FailedLoad(case, case.latency).of_whole_load()
     if cause and cause.kind in (NEVER_WORKED if follow_failures else {NO_CONNECTION}):
         finding = Finding.of(cause.kind, UNKNOWN, cause.text, details=reason)
     return answer([finding], evidence)
+
+
+def _fault_at_onset(case: Case, accounting: Accounting, first_s: int) -> FaultPeriod | None:
+    """Return the fault in whose time an exception first occurred, if the load had worked before that fault."""
+    fault = accounting.fault_behind(Observation(SCRIPT_EXCEPTION, "", "", first_s * NS_PER_S))
+    if fault is None or (latency := case.latency) is None or first_s + 1 >= latency.span().end_s:  # as in `on_stop`
+        return None
+    return fault if latency.outcomes(None, None, fault.requested_ns // NS_PER_S)[OK] else None
 
 
 def _violating_outages(case: Case, accounting: Accounting) -> set[range]:

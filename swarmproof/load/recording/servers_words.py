@@ -9,6 +9,7 @@ from http import HTTPStatus
 from typing import Final
 
 from swarmproof.core.redaction import redact
+from swarmproof.records.examples.folding import CODE_LABEL
 
 MAX_CHARS: Final = 120
 # Different texts of one process; a server that puts a name into each would fill the memory of Locust's master.
@@ -22,7 +23,7 @@ _KEPT: Final = "|".join(
         r"\b(?:http|ws)s?://[^\s/]+",
         r"\b\d{1,3}(?:\.\d{1,3}){3}\b(?::\d{1,5}\b(?!->)|', \d{1,5}\b)?",  # before "->" stands the client's own port
         r"(?:\[[0-9a-f:]+\]|\blocalhost|\b[a-z][\w-]{0,62}\.[a-z]{2,20}):\d{1,5}\b",
-        r"(?i:(?:\bHTTP(?:/[\d.]+)?|status|code|errno|error|sqlstate|\bport)['\"]?[ :=(]{1,3}['\"]?-?\d\w{0,4}\b)",
+        rf"(?i:(?:{CODE_LABEL}|\bport)['\"]?[ :=(]{{1,3}}['\"]?-?\d\w{{0,4}}\b)",
         rf"\b[1-5]\d\d,? (?:Server Error|Client Error|message=|{_PHRASES})",
         r"\(\d{3,5}(?:, ['\"]|\) [A-Z_]{4})",  # MySQL: (1213, 'Deadlock ...; AMQP: (404) NOT_FOUND
     )

@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import MARGIN_BYTES
-from swarmproof.core.redaction.names import is_distinctive, looks_random
 from swarmproof.load.connections.transport import NOT_TLS_REASONS
 from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchange
 from swarmproof.protocols.calls.messages import Push
@@ -25,7 +24,6 @@ from swarmproof.records.examples.steps import Request
 _MAX_BYTES: Final = DETAILED_CHARS + MARGIN_BYTES
 #: So many of the pushes that came instead of a reply are shown.
 _MAX_PUSHES: Final = 3
-_WORD: Final = re.compile(r"[\w+/-]+")
 
 
 @dataclass
@@ -117,11 +115,6 @@ class Capture:
         headers = [(name, value.strip()) for name, _, value in (line.partition(":") for line in lines)]
         return [*self.raw.credentials().values, *Credentials.of_request(lines[0].split()[1:2], headers, ()).values]
 
-    def _possible_tokens(self) -> list[str]:
-        """A login's reply may have a token under any name, and a script with a mistake never sends it back."""
-        words = _WORD.findall(str(self.raw.reply(DETAILED_CHARS)))
-        return [word for word in words if looks_random(word) or (is_distinctive(word) and re.search(r"\d", word))]
-
     def _exact_bytes(self) -> bytes:
         """Return what was sent, if the request failed and its body as text does not show that."""
         if not (self.raw.error and self.was_sent):
@@ -134,7 +127,7 @@ class Capture:
     def redacted(self, credentials: Credentials) -> Request:
         exchange, traffic, unread = self.raw.redacted(credentials, is_detailed=True), self.traffic, []
         if self.is_login:
-            tokens = Credentials(self._possible_tokens())
+            tokens = self.raw.possible_tokens(DETAILED_CHARS)
             exchange = replace(exchange, reply=safe_text(exchange.reply, DETAILED_CHARS, tokens))
         is_unanswered = bool(exchange.error) and not (exchange.reply or exchange.status)
         if is_handshake := bool(traffic.opening or traffic.greeting) and not self.has_failed_setup:

@@ -19,15 +19,19 @@ EXAMPLES_JSONL: Final = EXAMPLES_FORMAT.files
 PRIVATE_EXAMPLES: Final = f"nodes/{EXAMPLES_JSONL}"
 #: Of a process, and of a run.
 MAX_EXAMPLES: Final = 200
+#: In addition, a run keeps so many failures for being the first after a heal, and as many for being the last.
+MAX_LASTING: Final = 25
+_MAX_LINES: Final = MAX_EXAMPLES + 2 * MAX_LASTING
 #: More than the longest line that is written.
 _MAX_LINE_BYTES: Final = 32 * 1024
+_FLAGS: Final = ("is_exception", "is_repetition", "is_after_heal")
 
 
 @dataclass(frozen=True, slots=True)
 class Example:
-    """One failed request."""
+    """One failed request, or an exception of the script with the request before it."""
 
-    #: Its row in the statistics, such as "POST /checkout".
+    #: Its row in the statistics, such as "POST /checkout"; of an exception, its task and line.
     operation: str
     #: When it failed, on the master's monotonic clock once it is stored.
     at_ns: int
@@ -36,12 +40,19 @@ class Example:
     #: The same moment in seconds since the epoch, to find it in other logs.
     time: float = 0.0
     process: str = ""
+    is_exception: bool = False
+    #: Whether its process already had enough examples of this reason.
+    is_repetition: bool = False
+    #: The title of the latest fault before it, and whether that had been healed.
+    fault: str = ""
+    is_after_heal: bool = False
 
     def to_json(self) -> dict[str, Any]:
         return EXAMPLES_FORMAT.stamp(
             {name: getattr(self, name) for name in ("operation", "at_ns", "took_ns", "time", "process")}
             | {name: getattr(self.exchange, name) for name in ("request", "status", "reply", "error")}
             | {"ids": dict(self.exchange.ids)}
+            | {name: value for name in ("fault", *_FLAGS) if (value := getattr(self, name))}
         )
 
     @classmethod
@@ -55,7 +66,14 @@ class Example:
             ids = tuple((safe_line(name), safe_line(value)) for name, value in list(record["ids"].items())[:MAX_IDS])
             exchange = Exchange(request, status, safe_text(record["reply"], REPLY_CHARS), error, ids)
             return cls(
-                operation, int(record["at_ns"]), exchange, int(record["took_ns"]), float(record["time"]), process
+                operation,
+                int(record["at_ns"]),
+                exchange,
+                int(record["took_ns"]),
+                float(record["time"]),
+                process,
+                fault=safe_line(record.get("fault", "")),
+                **{name: bool(record.get(name)) for name in _FLAGS},
             )
         except (KeyError, TypeError, AttributeError, OverflowError) as problem:
             raise ValueError("an example is damaged") from problem
@@ -73,7 +91,7 @@ class ExampleReader:
         """Return all examples so far, in the order of the file."""
         with contextlib.suppress(OSError), self.path.open("rb") as file:
             file.seek(self._offset)
-            while len(self._examples) < MAX_EXAMPLES and (line := file.readline(_MAX_LINE_BYTES)).endswith(b"\n"):
+            while len(self._examples) < _MAX_LINES and (line := file.readline(_MAX_LINE_BYTES)).endswith(b"\n"):
                 give_way()
                 self._offset += len(line)
                 with contextlib.suppress(ValueError, RecursionError):

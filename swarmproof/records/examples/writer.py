@@ -1,30 +1,82 @@
-"""Selects a run's examples from those of its processes, and appends them to its file."""
+"""Selects a run's examples from those of its processes, and appends them to its file.
+
+A server may send one reply for every error, so that only its log tells an outage from the damage that remains. Each
+request name and status also keeps its first failure after a heal, and its last before the next fault or the end.
+"""
 
 import contextlib
 import json
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.records.clock import Reading, read_clock, shift_ns
-from swarmproof.records.examples.selection import Selection
-from swarmproof.records.examples.stored import EXAMPLES_JSONL, PRIVATE_EXAMPLES, Example
+from swarmproof.records.examples.selection import Selection, Words, words_of
+from swarmproof.records.examples.stored import EXAMPLES_JSONL, MAX_LASTING, PRIVATE_EXAMPLES, Example
+from swarmproof.records.run.faults import FaultPeriod, read_faults
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
+
+#: An error must not cost the latencies of the same report.
+_ERRORS: Final = (OSError, ValueError, KeyError, TypeError)
+#: The time of a fault, a request name without ids or an exception's place, and a status.
+_Kind = tuple[int, Words | str, str]
 
 
 class ExampleWriter:
     def __init__(self, run: RunDirectory) -> None:
         is_private = read_run_info(run).stored_plan.private_logs
         self._path = run.file(PRIVATE_EXAMPLES if is_private else EXAMPLES_JSONL)
-        self._selection = Selection()
+        self._run, self._selection = run, Selection()
+        self._faults: list[FaultPeriod] = []
+        self._faults_bytes = 0
+        self._seen_after_heal: set[_Kind] = set()
+        #: The records that are not yet written, with their times, in the order of their arrival.
+        self._latest: dict[_Kind, tuple[dict[str, Any], int]] = {}
+        self._latest_room = MAX_LASTING
 
     def add(self, records: list[dict[str, Any]], clock: Reading) -> None:
         """`records` are results of `Example.to_json`, and `clock` is that of their process."""
+        self._read_faults()
         for record in records:
-            # An error must not cost the latencies of the same report.
-            with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
-                if self._selection.admits(record["operation"], record["status"], record["error"], record["reply"]):
-                    example = Example.from_json(record)
-                    example = replace(example, at_ns=example.at_ns + shift_ns(clock, read_clock()))
-                    with self._path.open("ab") as file:
-                        file.write(json.dumps(example.to_json(), ensure_ascii=False).encode() + b"\n")
+            with contextlib.suppress(*_ERRORS):
+                self._add(record, int(record["at_ns"]) + shift_ns(clock, read_clock()))
+
+    def finish(self) -> None:
+        """Write the last failures, once the load has ended."""
+        while self._latest and self._latest_room:
+            self._latest_room -= 1
+            _, (record, at_ns) = self._latest.popitem()
+            with contextlib.suppress(*_ERRORS):
+                self._write(record, at_ns)
+
+    def _add(self, record: dict[str, Any], at_ns: int) -> None:
+        operation, status = record["operation"], record["status"]
+        is_kept = not record.get("is_repetition") and self._selection.admits(
+            operation, status, record["error"], record["reply"]
+        )
+        if fault := next((fault for fault in reversed(self._faults) if fault.requested_ns <= at_ns), None):
+            is_after_heal = fault.healed_ns is not None and fault.healed_ns <= at_ns - record["took_ns"]
+            record = record | {"fault": fault.title, "is_after_heal": is_after_heal}
+            kind = fault.requested_ns, operation if record.get("is_exception") else words_of(operation, 0), status
+            if is_after_heal and kind not in self._seen_after_heal and len(self._seen_after_heal) < MAX_LASTING:
+                self._seen_after_heal.add(kind)
+                is_kept = True
+            self._latest.pop(kind, None)
+            if not is_kept:
+                self._latest[kind] = record, at_ns
+                if len(self._latest) > MAX_LASTING:
+                    del self._latest[next(iter(self._latest))]
+        if is_kept:
+            self._write(record, at_ns)
+
+    def _read_faults(self) -> None:
+        with contextlib.suppress(OSError):
+            if (size_bytes := self._run.file(FAULTS_JSONL).stat().st_size) != self._faults_bytes:
+                faults = read_faults(self._run)
+                self._faults = [FaultPeriod.of(fault) for fault in faults if fault.took_effect or not fault.error]
+                self._faults_bytes = size_bytes
+
+    def _write(self, record: dict[str, Any], at_ns: int) -> None:
+        example = replace(Example.from_json(record), at_ns=at_ns)
+        with self._path.open("ab") as file:
+            file.write(json.dumps(example.to_json(), ensure_ascii=False).encode() + b"\n")

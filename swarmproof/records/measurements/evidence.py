@@ -128,6 +128,10 @@ class Place(NamedTuple):
     #: The assert's user had used a connection that lacked the requests of `on_start`.
     lacks_setup: bool = False
 
+    @property
+    def title(self) -> str:
+        return f"{self.task}, {self.line}"
+
 
 class CallFailure(Enum):
     """What the causes of an exception show about a call that is not known to be among the failed requests."""
@@ -161,6 +165,8 @@ class Raised:
     delayed: dict[int, tuple[int, float]] = field(default_factory=dict)
     #: Those that ended a call, by their second. `BROKEN_CALLS` are neither in `after_loss` nor in `delayed`.
     calls: defaultdict[CallFailure, Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
+    #: The monotonic second of the first one. Releases up to 0.4.0 did not record it.
+    first_s: int | None = None
 
     def calls_by_second(self, failures: Iterable[CallFailure]) -> Counter[int]:
         return sum((self.calls[failure] for failure in failures if failure in self.calls), Counter())
@@ -272,6 +278,8 @@ class Evidence:
                 place, message = Place(place.is_check, OTHERS, "", "", place.lacks_setup), ""
             raised = self.raised.setdefault(place, Raised(message=redact(message)[:TEXT_KEPT]))
         raised.count += 1
+        if raised.first_s is None:
+            raised.first_s = time.monotonic_ns() // NS_PER_S
         if call:
             failure, at_s = call
             raised.calls[failure][at_s] += 1
@@ -397,6 +405,8 @@ class Evidence:
             taken["raised"] = [
                 [*place, raised.count, raised.message, dict(raised.after_loss)] for place, raised in self.raised.items()
             ]
+        if firsts := [[*place, raised.first_s] for place, raised in self.raised.items() if raised.first_s is not None]:
+            taken["raised_first"] = firsts
         if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
             taken["raised_later"] = delayed
         for place, raised in self.raised.items():
@@ -476,6 +486,9 @@ class Evidence:
             raised.count += int(count)
             for second, number in after_loss.items():
                 raised.after_loss[int(second) + shift_s] += int(number)
+        for *fields, second in taken.get("raised_first", ()):
+            raised, at_s = self.raised.setdefault(Place(*fields), Raised()), int(second) + shift_s
+            raised.first_s = at_s if raised.first_s is None else min(raised.first_s, at_s)
         for *fields, delayed in taken.get("raised_later", ()):
             for second, (count, delay_s) in delayed.items():
                 raised = self.raised.setdefault(Place(*fields), Raised())

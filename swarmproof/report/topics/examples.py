@@ -23,23 +23,42 @@ def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleL
     groups = defaultdict[object, list[Example]](list)
     for example in interruptible(examples):
         exchange = example.exchange
-        groups[exchange.status, words_of(f"{example.operation} {exchange.error}", 0), words_of(exchange.reply)].append(
-            example
-        )
-    note = f"A run keeps at most {MAX_EXAMPLES} examples." if len(examples) == MAX_EXAMPLES else ""
+        words = words_of(f"{example.operation} {exchange.error}", 0), words_of(exchange.reply)
+        groups[exchange.status, example.is_after_heal, words].append(example)
+    note = (
+        f"After {MAX_EXAMPLES} examples, a run keeps only failures that last." if len(examples) >= MAX_EXAMPLES else ""
+    )
     if run.file(PRIVATE_EXAMPLES).exists():
         note = f"Logs are private, so the examples are only in {PRIVATE_EXAMPLES} in the run directory."
     return {
         "note": note,
         "groups": [
             {
-                "title": f"{first.operation} {first.exchange.status}".strip(),
-                "reason": cut(first.exchange.reason or first.exchange.error, _TITLE_CHARS),
+                "title": _title(first),
+                "reason": cut(
+                    ("" if first.is_exception else first.exchange.reason) or first.exchange.error, _TITLE_CHARS
+                ),
                 "examples": [_example_view(example, logs, start_ns) for example in interruptible((first, *others))],
             }
             for first, *others in groups.values()
         ],
     }
+
+
+def _title(example: Example) -> str:
+    title = example.operation if example.is_exception else f"{example.operation} {example.exchange.status}".strip()
+    return f"{title}, after the heal" if example.is_after_heal else title
+
+
+def reply_before_exception(examples: Sequence[Example], places: Sequence[str]) -> str:
+    """Describe the latest reply before an exception, at the first of these places that has one; or return ""."""
+    answered = [one for one in examples if one.is_exception and (one.exchange.status or one.exchange.reply)]
+    latest = {example.operation: example.exchange for example in sorted(answered, key=lambda example: example.at_ns)}
+    for place in filter(latest.__contains__, places):
+        exchange = latest[place]
+        body = cut(exchange.reason, _TITLE_CHARS) or f"with no {'text' if exchange.reply else 'body'}"
+        return f"before the exception in {place}: {exchange.request} got {f'{exchange.status} {body}'.strip()}"
+    return ""
 
 
 def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
@@ -48,9 +67,10 @@ def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[st
         when += f" ({datetime.fromtimestamp(example.time, UTC):%H:%M:%S} UTC)"
     facts = [
         ("time", f"{when}, after {example.took_ns / NS_PER_MS:.1f} ms" if example.took_ns else when),
-        ("request", exchange.request),
+        ("after the heal of" if example.is_after_heal else "during", example.fault),
+        ("preceding request" if example.is_exception else "request", exchange.request),
         ("status", exchange.status),
-        ("error", exchange.error),
+        ("exception" if example.is_exception else "error", exchange.error),
         *exchange.ids,
     ]
     return {

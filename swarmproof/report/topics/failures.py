@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.exchange import LINE_CHARS
+from swarmproof.records.examples.folding import OTHERS, Shapes
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
@@ -25,15 +26,7 @@ MOST_CHARS: Final = 200
 #: another page must neither fill a disk nor keep a busy load generator reading.
 KEPT_TEXTS: Final = 2_000
 KEPT_CHARS: Final = 2_000
-OTHERS: Final = "other texts"
 
-#: A place in a text with more numbers than this holds an id, a time or an address.
-_FEW_NUMBERS: Final = 5
-
-_NUMBER: Final = re.compile(
-    r"([0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}|0x[0-9A-Fa-f]+|[0-9A-Fa-f]{8,}|\d+(?:\.\d+)?)"
-)
-_ANY_NUMBER: Final = "#"
 _QUOTED_REPLIES: Final = 2
 _PUNCTUATION: Final = re.compile(r"\\t|\\r|\W")
 #: The members of an RPC error that its text already has.
@@ -159,21 +152,16 @@ def request_errors(runner: Any) -> list[RequestError]:
 
 def folded(failures: Iterable[Failure]) -> list[Failure]:
     """One for each reason, the most frequent first."""
-    alike: dict[tuple[str, ...], list[tuple[Failure, list[str]]]] = defaultdict(list)
-    for failure in interruptible(failures):
-        parts = _NUMBER.split(failure.text[: MOST_CHARS + 1])  # what nobody is shown makes no difference
-        alike[failure.operation, *parts[::2]].append((failure, parts))
+    failures, shapes = list(failures), Shapes(MOST_CHARS)
+    for failure in interruptible(failures):  # the first texts of a shape cannot yet show where it varies
+        shapes.fold(failure.operation, failure.text)
     counts: dict[tuple[str, str], int] = defaultdict(int)
     replies: dict[tuple[str, str], tuple[str, ...]] = defaultdict(tuple)
-    for group in alike.values():
-        numbers = [set(column) for column in zip(*(parts[1::2] for _, parts in group), strict=True)]
-        for failure, parts in interruptible(group):
-            for place, values in enumerate(numbers):
-                if len(values) > _FEW_NUMBERS:
-                    parts[2 * place + 1] = _ANY_NUMBER
-            key = failure.operation, "".join(parts)
-            counts[key] += failure.count
-            replies[key] = tuple(dict.fromkeys(replies[key] + failure.replies))
+    for failure in interruptible(failures):
+        # What nobody is shown makes no difference.
+        key = failure.operation, shapes.fold(failure.operation, failure.text)[: MOST_CHARS + 1]
+        counts[key] += failure.count
+        replies[key] = tuple(dict.fromkeys(replies[key] + failure.replies))
     found = [Failure(*key, count, replies[key]) for key, count in counts.items()]
     return sorted(found, key=lambda failure: (-failure.count, failure.operation, failure.text))
 

@@ -15,6 +15,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
+from swarmproof.report.topics.examples import reply_before_exception
 from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of, with_replies
 from swarmproof.report.topics.generator import busy_seconds_text, stalls_text
 from swarmproof.report.topics.load_account import classes_with_long_think_time
@@ -42,6 +43,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "exit": [result.exit_note],
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
+        "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
@@ -105,6 +107,13 @@ def _failed_requests(contents: Contents, shown: int) -> list[str]:
         texts.append(f"{count(totals.pop(reason))} × {names}: {with_replies(reason, replies)}")
     texts[-1] += _others(sum(totals.values()))
     return texts
+
+
+def _reply_before_exception(contents: Contents) -> str:
+    """Failed asserts come first, as in the finding."""
+    raised = contents.latency.evidence.raised
+    places = sorted(raised, key=lambda place: (not place.is_check, -raised[place].count))
+    return reply_before_exception(contents.failure_examples, [place.title for place in places])
 
 
 def _are_exceptions_from_faults(contents: Contents) -> bool:

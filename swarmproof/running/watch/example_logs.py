@@ -29,7 +29,10 @@ class ExampleLogWriter:
         if not is_last and time.monotonic() < self._due_s:
             return
         began_s = time.thread_time()
-        for example in self._reader.read()[self._done :]:
+        examples = self._reader.read()[self._done :]
+        if is_last:  # the time may not suffice for all, and only the log tells a repetition from the earlier ones
+            examples.sort(key=lambda example: not example.is_repetition)
+        for example in examples:
             at_ns, ids = example.at_ns, [value for name, value in example.exchange.ids if name != "id"]
             if not is_last and min(time.monotonic_ns(), SENT_SECRETS.known_until_ns()) < at_ns + AFTER_REPLY_NS:
                 break

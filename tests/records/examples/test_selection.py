@@ -9,8 +9,9 @@ import pytest
 from swarmproof.records.clock import read_clock
 from swarmproof.records.examples.exchange import Exchange
 from swarmproof.records.examples.selection import Selection
-from swarmproof.records.examples.stored import MAX_EXAMPLES, Example, read_examples
+from swarmproof.records.examples.stored import MAX_EXAMPLES, MAX_LASTING, Example, read_examples
 from swarmproof.records.examples.writer import ExampleWriter
+from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.watch.log_index import LogIndex
 
@@ -49,6 +50,28 @@ def test_a_thousand_workers_fill_one_bounded_file_on_the_masters_clock(tmp_path)
     assert len(run.file("examples.jsonl").read_text().splitlines()) == len(examples) == MAX_EXAMPLES
     assert sum(example.operation == "GET /a" for example in examples) == 3
     assert examples[9].at_ns == now_ns
+
+
+def test_the_last_failure_after_many_faults_finds_room_in_a_full_file(tmp_path):
+    run, random = RunDirectory(tmp_path), Random(1)
+    writer = ExampleWriter(run)
+    for number in range(30):
+        at_ns = 100 * number
+        append_fault(run, FaultRecord(number, "kill", "db", requested_ns=at_ns, took_effect=True, healed_ns=at_ns + 50))
+        unique = [Example(f"GET /{name(random)}", at_ns, Exchange("", "500", name(random))) for _ in range(10)]
+        same = [Example("GET /a", at_ns + later_ns, Exchange("GET /a", "500", "oops")) for later_ns in (1, 60, 70)]
+        writer.add([example.to_json() for example in unique + same], read_clock())
+    writer.finish()
+    examples = read_examples(run)
+    last = max(examples, key=lambda example: example.at_ns)
+    assert (last.at_ns, last.fault, last.is_after_heal) == (2_970, "kill db", True)
+    assert len(run.file("examples.jsonl").read_text().splitlines()) == len(examples) <= MAX_EXAMPLES + 2 * MAX_LASTING
+
+
+def test_an_example_of_an_earlier_release_is_read():
+    texts = dict.fromkeys(("operation", "process", "request", "status", "reply", "error"), "x")
+    record = {"format": 1, "at_ns": 1, "took_ns": 2, "time": 3.0, "ids": {}, **texts}
+    assert Example.from_json(record).to_json() == record
 
 
 def test_damaged_lines_are_skipped(tmp_path):

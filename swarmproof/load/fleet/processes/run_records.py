@@ -170,6 +170,8 @@ class RunRecords:
     def finish(self, *, is_last: bool) -> None:
         """Complete run.json and write the tables; may be called again when more has arrived."""
         self.workers.finish_files()
+        if self._examples:
+            self._examples.finish()
         if self.run is None:
             return
         try:

@@ -14,7 +14,7 @@ from requests import Response
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.credentials import Credentials, occurrences_of
 from swarmproof.core.redaction.logs import MARGIN_BYTES
-from swarmproof.core.redaction.names import is_distinctive, is_secret
+from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head
@@ -53,6 +53,7 @@ _ENCLOSED: Final = re.compile(r"""(b?["']|\{).*(["'}])""")
 HEX_DIGITS: Final = b"0123456789abcdefABCDEF"
 #: A shorter word would occur in a request by chance.
 _WORD: Final = re.compile(r"[\w-]{4,}")
+_TOKEN: Final = re.compile(r"[\w+/-]+")
 #: What precedes a word in a request, such as `password": "`, says which part it is.
 _LABEL_CHARS: Final = 12
 #: Enough for a token of each user of a process.
@@ -153,6 +154,13 @@ class RawExchange:
         if not isinstance(self._failure, DescribedFailure):
             return found
         return Credentials([*found.values, *filter(is_distinctive, map(self._failure.as_in_text, found.values))])
+
+    def possible_tokens(self, chars: int = REPLY_CHARS) -> Credentials:
+        """A login's reply may have a token under any name, and a script with a mistake never sends it back."""
+        words = _TOKEN.findall(str(self.reply(chars)[: chars + MARGIN_BYTES]))
+        return Credentials(
+            word for word in words if looks_random(word) or (is_distinctive(word) and re.search(r"\d", word))
+        )
 
     def redacted(self, credentials: Credentials, *, is_detailed: bool = False) -> Exchange:
         chars = DETAILED_CHARS if is_detailed else REPLY_CHARS

@@ -2,9 +2,14 @@
 
 Examining a failure costs more than a request, so most are dismissed by a fingerprint of their text. If a request's
 replies keep having new fingerprints, as with an id in each, a coarser kind of fingerprint takes over.
+
+A process does not know of faults. So the requests that keep failing take turns to send the master a repetition, which
+it keeps if that is the first after a heal, or the last.
 """
 
 import logging
+from dataclasses import dataclass, replace
+from heapq import nsmallest
 from time import monotonic_ns, thread_time_ns
 from typing import Any, Final
 
@@ -15,10 +20,12 @@ from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.locust_adapter.http_clients.responses import received_body
 from swarmproof.records.clock import read_clock
 from swarmproof.records.examples.described_failure import DescribedFailure
-from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line
-from swarmproof.records.examples.selection import Selection
+from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line, safe_text
+from swarmproof.records.examples.selection import Selection, Words, words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, Example
+from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY, KeptReply
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -28,15 +35,25 @@ _MAX_FINGERPRINTS: Final = 32
 _MAX_LENGTHS: Final = 256
 #: A known fingerprint is examined again in a later second, with at most this share of the process's CPU time.
 _CPU_SHARE: Final = 0.005
+#: So many request names, or lines that raise, get a turn with each delta.
+_TURNS: Final = 3
+
+
+@dataclass(slots=True, eq=False)
+class _Turn:
+    """Whether the next failure is sent even if its reason has enough examples, and when that was last granted."""
+
+    is_due: bool = False
+    granted_ns: int = 0
 
 
 class _Fingerprints:
     """Those of one request name, each with the time when it is due again."""
 
-    __slots__ = ("due_ns", "kind")
+    __slots__ = ("due_ns", "kind", "turn")
 
-    def __init__(self) -> None:
-        self.kind = _EXACT
+    def __init__(self, turn: _Turn) -> None:
+        self.kind, self.turn = _EXACT, turn
         self.due_ns: dict[int, int] = {}
 
 
@@ -49,6 +66,11 @@ class FailureExamples:
         self._selection = Selection()
         self._requests: dict[object, _Fingerprints] = {}
         self._new: list[Example] = []
+        #: Names that differ only in ids share a turn.
+        self._turns: dict[Words, _Turn] = {}
+        self._places: dict[Place, _Turn] = {}
+        self._waiting: set[_Turn] = set()
+        LATEST_REPLY.clear()
         #: The time of the latest `take`, which saves each failure a call of the clock.
         self._taken_ns = monotonic_ns()
         #: The CPU time that is left for known fingerprints, and that of the process when it was granted.
@@ -59,6 +81,9 @@ class FailureExamples:
         new, self._new, self._taken_ns = self._new, [], monotonic_ns()
         before_ns, self._cpu_ns = self._cpu_ns, thread_time_ns()
         self._credit_ns = min(0, self._credit_ns) + int((self._cpu_ns - before_ns) * _CPU_SHARE)
+        for turn in nsmallest(_TURNS, self._waiting, key=lambda turn: turn.granted_ns):
+            turn.is_due, turn.granted_ns = True, self._taken_ns
+        self._waiting.clear()
         return [example.to_json() for example in new]
 
     def add(self, request_type: Any, name: Any, error: Any, response: Any = None, took_ms: Any = None) -> None:
@@ -73,6 +98,11 @@ class FailureExamples:
                 text = arguments[0][:LINE_CHARS] if type(arguments[0]) is str else ""
                 text = f"{type(error).__name__} {getattr(reply, 'status_code', '')} {text}"
             known = self._requests.get((request_type, name)) or self._fingerprints_of(request_type, name)
+            self._waiting.add(turn := known.turn)
+            if turn.is_due:
+                turn.is_due = False
+                self._examine(request_type, name, error, response, took_ms, may_repeat=True)
+                return
             if len(body) > REPLY_CHARS:
                 body = body[: REPLY_CHARS // 2] + body[-REPLY_CHARS // 2 :]
             if known.kind == _EXACT:
@@ -95,25 +125,54 @@ class FailureExamples:
         except Exception:  # a script's client may report any object
             logger.debug("cannot make an example of a failure", exc_info=True)
 
+    def add_exception(self, place: Place, message: str, reply: KeptReply) -> None:
+        """Consider an exception of the script, with the reply before it. Never raises."""
+        if not recorder.run or (place not in self._places and len(self._places) >= MAX_EXAMPLES):
+            return
+        self._waiting.add(turn := self._places.setdefault(place, _Turn(is_due=True)))
+        if not turn.is_due:
+            return
+        turn.is_due = False
+        try:
+            raw = RawExchange(reply.request_type, reply.name, reply.response, reply.error, reply.sent)
+            raw.error = ": ".join(filter(None, (place.exception, message)))
+            example = _example(place.title, raw, (monotonic_ns() - reply.call_ns) / NS_PER_MS)
+            exchange, tokens = example.exchange, raw.possible_tokens()
+            exchange = replace(
+                exchange,
+                reply=safe_text(exchange.reply, REPLY_CHARS, tokens),
+                error=safe_line(exchange.error, credentials=tokens),
+            )
+            is_new = self._selection.admits(place.title, exchange.status, exchange.error, exchange.reply)
+            self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_exception=True))
+        except Exception:  # a script's client may report any object
+            logger.debug("cannot make an example of an exception", exc_info=True)
+
     def _fingerprints_of(self, request_type: Any, name: Any) -> _Fingerprints:
         key = (request_type, name) if len(self._requests) < MAX_EXAMPLES else None
-        return self._requests.get(key) or self._requests.setdefault(key, _Fingerprints())
+        if key not in self._requests:
+            self._requests[key] = _Fingerprints(self._turns.setdefault(words_of(str(key), 0), _Turn()))
+        return self._requests[key]
 
-    def _examine(self, request_type: Any, name: Any, error: Any, response: Any, took_ms: Any) -> None:
-        if self._selection.is_full or not recorder.run:
+    def _examine(
+        self, request_type: Any, name: Any, error: Any, response: Any, took_ms: Any, *, may_repeat: bool = False
+    ) -> None:
+        if (self._selection.is_full and not may_repeat) or not recorder.run:
             return
-        at_ns, wall_ns = read_clock()
         row_type, row_name = recorder.names.row(request_type, name)
         operation, raw = f"{row_type} {row_name}", RawExchange(request_type, name, response, error)
         raw.error = str(renamed_error(raw.error, name, row_name))
-        if self._selection.admits(operation, raw.status, raw.error[:LINE_CHARS], str(raw.reply()[:REPLY_CHARS])):
-            credentials = raw.credentials()
-            SENT.hide(credentials.values)
-            is_timed = isinstance(took_ms, int | float) and 0 <= took_ms * NS_PER_MS < at_ns
-            took_ns, exchange = int(took_ms * NS_PER_MS) if is_timed else 0, raw.redacted(credentials)
-            self._new.append(
-                Example(safe_line(operation), at_ns, exchange, took_ns, wall_ns / NS_PER_S, recorder.process)
-            )
+        is_new = self._selection.admits(operation, raw.status, raw.error[:LINE_CHARS], str(raw.reply()[:REPLY_CHARS]))
+        if is_new or may_repeat:
+            self._new.append(replace(_example(operation, raw, took_ms), is_repetition=not is_new))
+
+
+def _example(operation: str, raw: RawExchange, took_ms: Any) -> Example:
+    (at_ns, wall_ns), credentials = read_clock(), raw.credentials()
+    SENT.hide(credentials.values)
+    is_timed = isinstance(took_ms, int | float) and 0 <= took_ms * NS_PER_MS < at_ns
+    took_ns, exchange = int(took_ms * NS_PER_MS) if is_timed else 0, raw.redacted(credentials)
+    return Example(safe_line(operation), at_ns, exchange, took_ns, wall_ns / NS_PER_S, recorder.process)
 
 
 failure_examples: Final = FailureExamples()

@@ -13,6 +13,7 @@ from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
+from swarmproof.records.examples.folding import FailureTexts
 from swarmproof.records.measurements.request_names import ADVICE, FLEET_FACTOR, MAX_NAMES, OTHER_NAMES, RequestNames
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.run_info import read_run_info
@@ -38,14 +39,14 @@ def _positive(text: str) -> int:
 
 
 class NameLimit:
-    """Limits the request names of each test, except those that a threshold mentions.
+    """Limits the request names of each test, except those that a threshold mentions, and a master's failure texts.
 
     Create it after the run extension has added its listeners, so that run.json has the thresholds when a test starts.
     """
 
     def __init__(self, environment: Any) -> None:
         self._environment = environment
-        self._of_fleet = RequestNames()
+        self._of_fleet, self._texts = RequestNames(), FailureTexts()
         environment.events.test_start.add_listener(self._on_test_start)
         prepend_listener(environment.events.worker_report, self._on_worker_report)  # before Locust adds it up
 
@@ -59,6 +60,7 @@ class NameLimit:
         limit, protected = int(own_option(options, "max_names", MAX_NAMES)), RunSettings.of(options).protected_names
         if isinstance(runner, MasterRunner):
             self._of_fleet = RequestNames(FLEET_FACTOR * limit, protected, _warn)
+            self._texts = FailureTexts()
         recorder.names = RequestNames(limit, protected, _warn)
 
     def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
@@ -69,9 +71,9 @@ class NameLimit:
         errors = data.get("errors", {})
         for key, error in list(errors.items()):
             method, name = self._of_fleet.row(error["method"], error["name"])
-            if (method, name) != (error["method"], error["name"]):
+            text = self._texts.row(f"{method} {name}", renamed_error(error["error"], error["name"], name))
+            if (method, name, text) != (error["method"], error["name"], error["error"]):
                 del errors[key]
-                text = renamed_error(error["error"], error["name"], name)
                 empty = error | {"method": method, "name": name, "error": text, "occurrences": 0}
                 folded = errors.setdefault(StatsError.create_key(method, name, text), empty)
                 folded["occurrences"] += error["occurrences"]

@@ -16,6 +16,7 @@ from gevent import getcurrent
 from locust import TaskSet, User
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.raised_calls import unreported_failure
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.users import wrap_script_method
@@ -23,6 +24,7 @@ from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import last_failure_ns, lineage, note_failure
 from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.tracking.user_life import count_raised_call, life_of
@@ -57,6 +59,9 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     loss_s = second_of_loss(user_instance)
     call = _failed_call(exception, has_loss=loss_s is not None) if user_instance is not None else None
     recorder.evidence.add_raised(place, message, loss_s, last_failure_ns(getcurrent()), call)
+    reply = LATEST_REPLY.before_exception(getcurrent()) if user_instance is not None else None
+    if reply and not (reply.error and loss_s is None):  # some clients keep only their failures
+        failure_examples.add_exception(place, message, reply)
 
 
 def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, int] | None:
