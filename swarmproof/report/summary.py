@@ -20,7 +20,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.checks.performance.limits import Limit, stored_limits
 from swarmproof.judge.claims import KEYS, LINEARIZABLE
-from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER
+from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER, UNSERVED_USERS
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.observations import DAMAGED_RECORDS
@@ -32,7 +32,15 @@ from swarmproof.report.topics.clients import clients_text, reply_checks_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
 from swarmproof.report.topics.next_steps import completed
-from swarmproof.report.topics.recovery import elections_text, fault_story, injected, recovery_text, recovery_time
+from swarmproof.report.topics.recovery import (
+    describe_users,
+    elections_text,
+    fault_story,
+    injected,
+    recovery_text,
+    recovery_time,
+    users_of,
+)
 from swarmproof.report.topics.remarks import Remark, remarks_of
 from swarmproof.report.topics.suggestions import suggestion
 
@@ -221,6 +229,8 @@ class _Writer:
             if problem.kind == LATE_RECOVERY:
                 return self._because("too late", problem)
             text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
+            if (users := users_of(self._contents)) and users.unserved:
+                return text if problem.kind == UNSERVED_USERS else f"{text}; {describe_users(users)}"
             # The problem may be that of a service which the requests do not need.
             return (
                 f"{text}, although {measured}" if measured and self._stored.check("liveness").verdict == VALID else text

@@ -79,7 +79,7 @@ _OF_FAILURES: Final = {
 _OF_LOST_WORKERS: Final = frozenset(
     {kinds.GENERATOR_TROUBLE, kinds.MISSED_ARRIVALS, kinds.DIFFERENT_LOAD, kinds.UNEVEN_LOAD}
 )
-_UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY})
+_UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY, kinds.UNSERVED_USERS})
 _OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY})
 _DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
 _OF_OUTAGES: Final = (
@@ -276,6 +276,15 @@ KINDS: Final[dict[str, Kind]] = {
         is_always_listed=True,
         remedy=_RUN_LONGER,
         causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.UNSERVED_USERS: Kind(
+        RECOVERY,
+        "Some users that were served before a fault were not served again by its deadline",
+        effect=UNKNOWN,
+        tolerances=("unrecovered",),
+        is_always_listed=True,
+        remedy="see in the server's log what became of their sessions and subscriptions",
+        causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.SILENCE, kinds.RECOVERY_LIMIT},
     ),
     kinds.UNPROVEN_RECOVERY: Kind(
         RECOVERY,

@@ -18,6 +18,7 @@ silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data
 incidents         the outages and silences that the requests alone show
 closing           whether the requests after the last deadline are as good as those of the baseline
+users             which users a fault affected, and whether they were served again
 impact            the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
 ending            what a load still has to wait for
 figures           counts and response times around an outage

@@ -110,12 +110,13 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
 def _for_clients(impact: Impact, clients: Clients) -> Impact:
     """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
     if clients.misses(impact.fault):
-        return replace(impact, outages={})
+        return replace(impact, outages={}, unserved=[], user_bounds_s={})
     names = {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
     outages = {name: outage for name, outage in impact.outages.items() if name in names}
     others = impact.outages.keys() - names
     harmed = {name: until_s for name, until_s in impact.harmed_until_s.items() if name not in others}
-    return replace(impact, outages=outages, harmed_until_s=harmed)
+    bounds = {name: bounds_s for name, bounds_s in impact.user_bounds_s.items() if name not in others}
+    return replace(impact, outages=outages, harmed_until_s=harmed, user_bounds_s=bounds)
 
 
 def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:

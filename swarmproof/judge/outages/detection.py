@@ -5,7 +5,7 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
@@ -14,11 +14,13 @@ from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, Incident, Period, failures_within, outages_around
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
+from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd
 
 #: Trouble that begins only after the deadline must last this long, and to the end, to count as a relapse.
 RELAPSE_S: Final = 3
@@ -121,6 +123,21 @@ class Outage:
         return max((part.proven_until_s for part in self.incidents), default=0.0)
 
 
+class UnservedUsers(NamedTuple):
+    """Users that one route had not served again by the deadline, and one of their interruptions."""
+
+    example: Interruption
+    users: int
+    #: When the last of them was served after all; 0 if they never were.
+    served_s: float = 0.0
+
+    @property
+    def have_given_up(self) -> bool:
+        """Whether their script no longer tried."""
+        row = self.example
+        return row.ending is InterruptionEnd.STOPPED or (row.activity is Activity.IDLE and row.resumed_s is None)
+
+
 @dataclass(slots=True)
 class Impact:
     """One fault and the `outages` in its window, by request name. Times are seconds of the monotonic clock.
@@ -144,6 +161,11 @@ class Impact:
     #: When the next fault began.
     next_s: float = math.inf
     bound_s: float = RECOVERY_BOUND_S
+    #: Empty unless the run recorded which users were served.
+    users: UserRecovery = field(default_factory=UserRecovery)
+    unserved: list[UnservedUsers] = field(default_factory=list)
+    #: By name, the least and the most recovery time of the users that kept failing or waiting.
+    user_bounds_s: dict[str, tuple[float, float]] = field(default_factory=dict)
 
     def script_cause(self, latency: LatencyStore, name: str) -> ScriptCause | None:
         """Return how the script may have prolonged an outage of this name; None if it cannot have."""
@@ -168,8 +190,9 @@ class Impact:
 
     @property
     def unrecovered(self) -> list[str]:
-        """The request names whose outage was not seen to end."""
-        return [name for name, outage in self.outages.items() if not outage.has_ended]
+        """The request names whose outage was not seen to end, or else those that never served some users again."""
+        names = [name for name, outage in self.outages.items() if not outage.has_ended]
+        return names or sorted({users.example.name for users in self.unserved if not users.served_s})
 
     @property
     def is_observed(self) -> bool:
@@ -197,10 +220,12 @@ class Impact:
     @property
     def recovery_s(self) -> float | None:
         """The most time from the fault until every name worked again; 0 without an outage, None if it is unknown."""
-        if self.outage_s is None or self.fault.kind in IN_TURN:
-            return self.outage_s
-        ends_s = (outage.end_s for outage in self.outages.values())
-        return round(max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s, 4)
+        if (most_s := self.outage_s) is None:
+            return None
+        if self.fault.kind not in IN_TURN:
+            ends_s = (outage.end_s for outage in self.outages.values())
+            most_s = max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s
+        return round(max([most_s, *(user_s for _, user_s in self.user_bounds_s.values())]), 4)
 
     @property
     def outage_at_least_s(self) -> float:
@@ -209,10 +234,11 @@ class Impact:
 
     @property
     def recovery_at_least_s(self) -> float:
-        """The time from the fault until a request last failed or waited."""
+        """The time from the fault until a request last failed, or a user last waited."""
+        users_s = max((least_s for least_s, _ in self.user_bounds_s.values()), default=0.0)
         if self.fault.kind in IN_TURN:
-            return self.outage_at_least_s
-        return round(max([0.0, *(outage.proven_until_s - self.begin_s for outage in self.outages.values())]), 4)
+            return max(self.outage_at_least_s, users_s)
+        return round(max([users_s, *(outage.proven_until_s - self.begin_s for outage in self.outages.values())]), 4)
 
     @property
     def is_exact(self) -> bool:

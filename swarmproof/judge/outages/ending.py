@@ -96,6 +96,11 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
         is_stuck = any(outage.has_ceased or outage.script_cause for outage in doubts.values())
         return wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else cap_s)
+    trying = (users for impact in found.impacts for users in impact.unserved if not users.have_given_up)
+    names = [requests.subject_of(users.example.name) for users in trying if not users.served_s]
+    unserved = wait(Wait.RECOVERY, [name for name in names if not requests.expects_no_recovery(name)], LATE_WATCH_S)
+    if unserved.names and times_late_recovery and not unserved.is_capped:
+        return unserved
     if closing.relapses:
         return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
     if closing.whole.good and not _has_enough(closing.whole, deadline_s, WANTED):

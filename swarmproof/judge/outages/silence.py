@@ -23,6 +23,8 @@ from swarmproof.records.measurements.evidence import CONNECTS, USERS_ASLEEP, USE
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.rates import rate_at
+from swarmproof.records.service.interruptions import InterruptionKind
+from swarmproof.records.service.routes import route_of
 
 #: The rate before a silence is that of so many seconds.
 _RECENT_S: Final = 10
@@ -56,6 +58,7 @@ class Demand:
         started, ended = self._activity[USERS_STARTED], self._activity[USERS_ENDED]
         seconds = range(min(started, default=int(end_s)), int(end_s))
         self._running = dict(zip(seconds, accumulate(started[at_s] - ended[at_s] for at_s in seconds), strict=True))
+        self._requests = requests
         self._stages, self._planned = load.stages, requests.planned
 
     def gaps(self, line: Availability, names: Sequence[str] = ()) -> list[Gap]:
@@ -102,6 +105,10 @@ class Demand:
         """Return a gap of the names `members` as a silence; None if it is ordinary. Faults began at `faults_s`."""
         is_with_fault = any(abs(gap.after - int(at_s)) <= 1 for at_s in faults_s)
         is_busy, meanwhile = gap.missing >= MISSING_REQUESTS, self._meanwhile(members, gap)
+        if not (meanwhile or is_with_fault) and self._nobody_missed(name, members, gap):
+            return None
+        if is_with_fault and not gap.is_final and self._was_overdue(name, gap):
+            return None  # the users' interruptions have its exact times
         # A late push neither fails nor hangs, so its gap is all that shows of the fault, however light the load.
         is_held_up = is_with_fault and not gap.is_final and self._latency.evidence.role_of(name) is Role.PUSH
         if not (is_with_fault and gap.is_final and is_busy):
@@ -115,6 +122,29 @@ class Demand:
         doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, gap)
         found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
         return replace(found, has_blocked_users=self._were_blocked(gap))
+
+    def _nobody_missed(self, name: str, members: Sequence[str], gap: Gap) -> bool:
+        """Whether the users' records show a greeting, a rare push, or work that was done."""
+        latency, load = self._latency, self._latency.evidence.load
+        senders = [
+            sender for sender, account in load.classes.items() if not account.requests.keys().isdisjoint(members)
+        ]
+        if not senders or not all(map(load.is_attributed, senders)):
+            return False
+        if latency.evidence.role_of(name) is Role.PUSH:
+            return not self._was_overdue(name, gap)
+        tasks = {task for sender in senders for task in load.classes[sender].task_ends}
+        ends = [latency.tasks.ends(task, gap.after, gap.before) for task in tasks]
+        is_done = any(end.sent_nothing for end in ends) and not any(end.failed for end in ends)
+        return is_done and gap.is_final and self.reports_failures(name)
+
+    def _was_overdue(self, name: str, gap: Gap) -> bool:
+        """Whether a user that had got this push regularly was waiting for it."""
+        rows = (row for row in self._requests.interruptions if row.kind is InterruptionKind.PUSH)
+        return any(
+            route_of(row.name) == route_of(name) and row.first_s < gap.before and gap.after + 1 < row.end_s
+            for row in rows
+        )
 
     def was_late(self, first_s: float, last_s: float) -> bool:
         """Whether the load generator was stalled for much of this period, which is known only in whole seconds."""

@@ -3,7 +3,7 @@
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
@@ -17,6 +17,8 @@ from swarmproof.records.measurements.request_names import VARIABLE, covers, is_f
 from swarmproof.records.measurements.roles import LISTEN, Role, is_http
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.service.interruptions import Interruption
+from swarmproof.records.service.routes import route_of
 
 #: The subjects of incidents that only several names together show.
 RARE_NAMES: Final = "(rare names)"
@@ -58,6 +60,17 @@ class Requests:
         asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
         self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
 
+    @cached_property
+    def interruptions(self) -> list[Interruption]:
+        """The periods in which users were not served."""
+        return [row for row in self.latency.evidence.interruptions.rows() if not row.name.startswith(_ATTACKS)]
+
+    def subject_of(self, name: str) -> str:
+        """Return the route of a name if other names share it. A tolerance may name either."""
+        route = route_of(name)
+        is_shared = any(other != name and route_of(other) == route for other in self.names)
+        return route if is_shared and not self.expects_no_recovery(name) else name
+
     def note_heals(self, heals_ns: Iterable[int]) -> None:
         """A fault that outlasts the load is healed while the users stop. What succeeds then proves no recovery."""
         end_ns = self.load.end_ns
@@ -96,6 +109,10 @@ class Requests:
     def expects_no_recovery(self, name: str) -> bool:
         """Whether the user tolerates that this name does not come back."""
         return self._tolerates("unrecovered", name)
+
+    def expects_early_end(self, class_name: str) -> bool:
+        """Whether the user tolerates that users of this class give up."""
+        return self._tolerates("early-end", class_name)
 
     def _tolerates(self, tolerance: str, name: str) -> bool:
         subjects = (subject for kind, subject in map(split_tolerance, self.info.tolerate) if kind == tolerance)

@@ -81,6 +81,22 @@ def _length(at_least_s: float | None, at_most_s: float) -> str:
 
 
 def recovery_text(contents: Contents) -> str:
+    """Describe the users' recovery, and that of the requests where it says more; "" if neither was measured."""
+    time, users, faults = recovery_time(contents), users_of(contents), injected(contents)
+    requests = _requests_text(contents)
+    if not (users and users.affected and (requests or users.unserved)):
+        return requests
+    text = describe_users(users) + f", in the worst of {some(len(faults), 'fault')}" * (len(faults) > 1)
+    if time.after_s and (time.first_after_s or abs(time.after_s - (users.after_s or 0)) > _RANGE_S):
+        return f"{text}; {requests}"
+    return text + _too_rare(time)
+
+
+def _too_rare(time: RecoveryTime) -> str:
+    return f" (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else ""
+
+
+def _requests_text(contents: Contents) -> str:
     """Such as `every request worked again after 5.4 s`; "" if that was not measured."""
     time, faults = recovery_time(contents), injected(contents)
     if time.after_s is None or not faults:
@@ -102,7 +118,7 @@ def recovery_text(contents: Contents) -> str:
         text += f" (at first after {at_most(time.first_after_s)}, but another outage followed)"
     if time.timed_out_s > time.after_s + _RANGE_S:
         text += f", but some users waited in vain for a reply until {at_most(time.timed_out_s)} after the fault"
-    return f"{text} (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else text
+    return text + _too_rare(time)
 
 
 def elections_text(contents: Contents) -> str:

@@ -23,6 +23,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
+from swarmproof.judge.checks.availability.unserved_users import never_served, unserved_users
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
@@ -99,6 +100,7 @@ def assess(case: Case) -> Assessment:
         timed_out_s=round(max([0.0, *timeouts_s]), 4),
         first_after_s=_first_recovery_s(case.impacts),
         keeps_dropping=bool(continued_drops(case)),
+        users=[impact.users for impact in case.impacts if impact.users],
     )
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if unplanned:
@@ -159,7 +161,8 @@ def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
         observations += [*_deadlines_without_load(case), *doubts]
     observations += missing_reconnections(case)
 
-    findings = [of_requests]
+    findings, unserved = [of_requests], list(unserved_users(case))
+    observations += unserved
     writes = recovery_of_writes(case, last.bound_s)
     if writes and writes.finding.effect == VALID and not by_name:
         findings = [writes.finding]
@@ -172,6 +175,8 @@ def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     of_ledgers = list(_unrecovered_ledgers(case, latency)) if all(found.effect == VALID for found in findings) else []
     observations += map(_observation_of, of_ledgers)
     of_ledgers = [found for found in of_ledgers if not accounting.explanation(_observation_of(found))]
+    if not decisive and (first := next((found for found in unserved if not accounting.explanation(found)), None)):
+        findings.append(Finding.of(first.kind, UNKNOWN, first.text, first.next_step, subject=first.subject))
     # Of equally bad findings, the later one is more specific. The observations report the others.
     headline = min(reversed([*findings, *of_ledgers]), key=lambda found: found.rank)
 
@@ -402,6 +407,8 @@ def _named(subjects: Sequence[str]) -> str:
 
 
 def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]) -> str:
+    if all(outage.has_ended for outage in impacts[-1].outages.values()) and (unserved := never_served(impacts[-1])):
+        return unserved
     if unrecovered := impacts[-1].unrecovered:
         return f"{_named(unrecovered)} had not recovered when the load ended"
     worst = max(requests, key=lambda row: row["outage_s"])

@@ -11,6 +11,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
+from swarmproof.judge.checks.availability.unserved_users import never_served
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import (
@@ -357,12 +358,15 @@ def recovery_of(case: Case) -> Recovery:
     if not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
     least_s = max([0.0, *(impact.recovery_at_least_s for impact in impacts), *(one.at_least_s for one in outages)])
+    if unserved := next(filter(None, map(never_served, impacts)), ""):
+        return Recovery(None, f": {unserved}", least_s)
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
         return Recovery(None, f": {in_words(unrecovered[0])} had not recovered when the load ended", least_s)
     # If nobody asked during a fault, the first response after it still bounds the recovery.
     bounds_s = (impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s for impact in impacts)
     planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
+    planned_s = max([planned_s, *(user_s for impact in impacts for _, user_s in impact.user_bounds_s.values())])
     most_s = max([planned_s, *(one.length_s for one in outages)])
     if most_s == math.inf:
         return Recovery(None, " was not measured", least_s)

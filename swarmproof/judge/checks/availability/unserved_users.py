@@ -1,0 +1,77 @@
+"""Users that were not served again after a fault, although the requests of others show a recovery.
+
+The server may be right to refuse them, or their script may have to log in or subscribe again. So the run is unknown.
+"""
+
+from collections.abc import Iterator
+
+from swarmproof.core.message import SEE_EXAMPLES, Message
+from swarmproof.judge.case import Case
+from swarmproof.judge.kinds import UNSERVED_USERS
+from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
+from swarmproof.judge.verdict import plural
+from swarmproof.records.run.observations import Observation
+from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
+
+
+def unserved_users(case: Case) -> Iterator[Observation]:
+    """Yield one for each route whose name has no such finding yet, those with the most users first."""
+    requests = case.outages.requests
+    for impact in case.impacts:
+        for users in sorted(impact.unserved, key=lambda users: (bool(users.served_s), -users.users)):
+            name = users.example.name
+            if (outage := impact.outages.get(name)) and outage.state in (State.FAILS, State.OPEN):
+                continue
+            if not (users.have_given_up and requests.expects_early_end(users.example.class_name)):
+                message = _describe(case, impact, users)
+                yield Observation(
+                    UNSERVED_USERS, requests.subject_of(name), message.sentence, next_step=message.next_step
+                )
+
+
+def never_served(impact: Impact) -> str:
+    """Such as `5 of 10 users were never served again`; "" if there are none."""
+    return f"{_share(impact, impact.users.unserved)} never served again" if impact.users.unserved else ""
+
+
+def _share(impact: Impact, count: int) -> str:
+    return f"{count} of {plural(impact.users.present, 'user')} {'was' if count == 1 else 'were'}"
+
+
+def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
+    requests = case.outages.requests
+    name = requests.subject_of(users.example.name)
+    if users.served_s:
+        return Message(
+            f"{_share(impact, users.users)} without {name} until {users.served_s - impact.healed_s:.1f} s after "
+            f"the heal, later than the deadline of {impact.bound_s:g} s",
+            "see in the server's log what delayed them, or raise recovery_within_s under [evidence]",
+        )
+    symptom, step = _symptom(users, name)
+    if not users.have_given_up:
+        if cause := impact.script_cause(requests.latency, users.example.name):
+            step = cause.omission.value.text
+        elif requests.end_s < impact.deadline_s and impact.healed_s < requests.end_s:
+            step = f"let the load outlast the recovery deadline, or {step}"
+    who = "they" if users.users == impact.users.unserved else f"{users.users} of them"
+    return Message(
+        f"{never_served(impact)} after the fault: {'it' if impact.users.unserved == 1 else who} {symptom}", step
+    )
+
+
+def _symptom(users: UnservedUsers, name: str) -> tuple[str, str]:
+    """Return what the users did, and the next step."""
+    row = users.example
+    tolerate = f"if that is intended, add --tolerate 'unrecovered{{{name}}}'"
+    if row.kind is InterruptionKind.REDIRECT:
+        step = f"if the fault logged them out, keep the sessions or let the script log in again; {tolerate}"
+        return f"got redirects from {name} to {row.destination}", step
+    if row.kind is InterruptionKind.PUSH:
+        step = f"see in the server's log why it stopped pushing to them, and subscribe in on_connect; {tolerate}"
+        return f"got no more {name}", step
+    if row.kind is InterruptionKind.WAIT:
+        return f"kept waiting for {name}", "see in the server's log why these requests hang, or give them a timeout"
+    if users.have_given_up or not row.failures:
+        did = "stopped" if row.ending is InterruptionEnd.STOPPED else "sent nothing more"
+        return f"{did} after {name}{' failed' * bool(row.failures)}", f"let the script try again; {tolerate}"
+    return f"kept failing at {name}", f"{SEE_EXAMPLES}; {tolerate}"

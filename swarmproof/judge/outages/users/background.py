@@ -1,0 +1,88 @@
+"""What happens to the users of a route without a fault. An interruption like that shows nothing about a fault."""
+
+import math
+from collections.abc import Sequence
+from functools import cached_property
+
+from swarmproof.core.units import US_PER_S
+from swarmproof.judge.outages.availability import HANGS_S
+from swarmproof.judge.outages.baseline import BY_CHANCE
+from swarmproof.judge.outages.detection import Impact
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.measurements.latency import OK
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.routes import route_of
+
+
+class Background:
+    """The `rows` have one class, kind, route and destination. `names` are the request names of that route."""
+
+    def __init__(
+        self, rows: Sequence[Interruption], names: Sequence[str], requests: Requests, impacts: Sequence[Impact]
+    ) -> None:
+        self._rows, self._names, self._requests = rows, names, requests
+        self._first, self._calm_s = impacts[0], impacts[-1].deadline_s
+        self._line = Timeline(requests.latency, names)
+        self._before = [row for row in rows if requests.warm_s <= row.noticed_s < self._first.begin_s]
+        # A short baseline misses what is rare. Interruptions that come and go after the last deadline show it too.
+        self._after = [row for row in rows if row.first_s > self._calm_s and row.ending is InterruptionEnd.SERVED]
+
+    @property
+    def is_clean(self) -> bool:
+        """Whether such interruptions occur only around faults."""
+        return not (self._before or self._after)
+
+    @cached_property
+    def had_worked(self) -> bool:
+        """Whether the route worked for all who tried it. That stands in for the history of a user who had not."""
+        is_broken = any(row.ending is not InterruptionEnd.SERVED and not row.was_regular for row in self._before)
+        return self._line.outcomes(None, self._first.first)[OK] > 0 and not is_broken
+
+    def is_chance(self, in_a_row: float, users: int) -> bool:
+        """Whether one of so many users may meet so many ordinary failures or redirects in a row."""
+        return in_a_row <= 0 or math.pow(self._share, in_a_row) * users >= BY_CHANCE
+
+    @cached_property
+    def _share(self) -> float:
+        sample, stop = self._rows[0], self._first.first
+        ok, failed, unknown, _ = self._line.outcomes(int(self._requests.warm_s), stop)
+        earlier = failed + unknown
+        if sample.kind is InterruptionKind.REDIRECT:
+            seconds = self._requests.latency.evidence.redirects.seconds.get((route_of(sample.name), sample.destination))
+            earlier = sum(count for at_s, count in (seconds or {}).items() if int(self._requests.warm_s) <= at_s < stop)
+        later = sum(row.failures for row in self._after)
+        total = ok + failed + unknown + sum(self._line.outcomes(int(self._calm_s))[:3]) * bool(later)
+        return min((earlier + later) / max(total, 1), 1.0)
+
+    def is_ordinary_pause(self, length_s: float) -> bool:
+        """Whether users also go without a reply or push for about this long when there is no fault."""
+        return length_s <= self._ordinary_s
+
+    @cached_property
+    def _ordinary_s(self) -> float:
+        ended = (row for row in self._before if row.ending is InterruptionEnd.SERVED)
+        lengths_s = [min(row.last_s, self._first.begin_s) - row.first_s for row in ended]
+        lengths_s += [row.last_s - row.first_s for row in self._after]
+        poll_s = 0.0
+        if self._rows[0].kind is InterruptionKind.WAIT:
+            line = self._requests.timeline(self._names, usual_until=self._first.first)
+            lengths_s.append(line.usual_times(None, self._first.first).percentile_us(99) / US_PER_S)
+            poll_s = max(line.polls_s.values(), default=0.0)
+        return max(poll_s, STALL_FACTOR * max(lengths_s, default=0.0))
+
+    @cached_property
+    def was_pending(self) -> bool:
+        """Whether requests had long been waiting when the first fault began, as those of a long poll do."""
+        begin_s = self._first.begin_s
+        bursts = (burst for name in self._names for burst in self._requests.latency.bursts(name))
+        return any(burst.first_sent_s + HANGS_S < begin_s < burst.last_ended_s for burst in bursts)
+
+    @cached_property
+    def runs_dry(self) -> bool:
+        """Whether it ceased for good about as often before the faults as after them, as a finite feed does."""
+        begin_s = self._first.begin_s
+        unended = [row for row in self._rows if row.ending is not InterruptionEnd.SERVED]
+        earlier = sum(row.users for row in unended if row.noticed_s < begin_s)
+        at_once = sum(row.users for row in unended if row.noticed_s >= begin_s and row.first_s <= self._first.healed_s)
+        return earlier > 0 and at_once <= STALL_FACTOR * earlier

@@ -1,0 +1,174 @@
+"""Decides whether a fault caused an interruption, and whether its users were served again.
+
+A single failure samples an outage, which the timeline of its name measures better: the user may have slept before and
+after it. So only users that kept failing or waiting set bounds on the recovery time.
+"""
+
+from collections.abc import Iterator, Sequence
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.outages.availability import GAP_S, HANGS_S
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, only_slows
+from swarmproof.judge.outages.periods import MIN_FAILURES
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.judge.outages.users.background import Background
+from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
+
+#: The kinds that consist of attempts. The others are pauses.
+_ATTEMPTS: Final = frozenset({InterruptionKind.FAILURE, InterruptionKind.CONNECTION, InterruptionKind.REDIRECT})
+
+
+class Outcome(Enum):
+    SERVED = auto()
+    UNSERVED = auto()
+    #: The users left as planned, or did not ask again.
+    UNTRIED = auto()
+
+
+class Fate(NamedTuple):
+    """An interruption that a fault caused. Times are monotonic seconds, and 0 if there is none."""
+
+    row: Interruption
+    outcome: Outcome
+    #: When its users were served again.
+    served_s: float = 0.0
+    #: Until when they were certainly denied, if they kept failing or waiting.
+    denied_s: float = 0.0
+
+
+class FaultWindow:
+    """The time from one fault to the next, in which `present` users ran."""
+
+    def __init__(self, impact: Impact, requests: Requests, present: int) -> None:
+        self.impact, self.present, self._requests = impact, present, requests
+        self._stalls = requests.latency.evidence.stalls
+        ends_s = [outage.last_s + IN_FLIGHT_S for outage in impact.outages.values() if outage.has_ended]
+        healed_s = impact.healed_s if impact.healed_s < requests.end_s else impact.injected_s + HANGS_S
+        #: Until then, any user may have met the fault or its outage.
+        self.over_s = min(max([healed_s, *ends_s]), impact.deadline_s)
+        self._down = set(impact.unrecovered)
+
+    def passes_on(self, row: Interruption) -> bool:
+        """Whether its users failed after the next fault too, and tried too seldom to show that they did in between."""
+        if row.kind not in _ATTEMPTS or row.last_s < self.impact.next_s:
+            return False
+        between_s = self.impact.next_s - max(self.over_s, row.noticed_s)
+        return (_attempts(row) - 1) * between_s <= MIN_FAILURES * (row.last_s - row.noticed_s)
+
+    def fates(self, rows: Sequence[Interruption], background: Background) -> Iterator[Fate]:
+        """Yield those of one route's interruptions that this fault caused."""
+        if rows[0].kind in _ATTEMPTS:
+            is_lasting = self._is_lasting(rows, background)
+            found = (self._of_attempts(row, background, is_lasting=is_lasting) for row in interruptible(rows))
+        else:
+            found = (self._of_pause(row, background) for row in interruptible(rows))
+        return filter(None, found)
+
+    def _of_attempts(self, row: Interruption, background: Background, *, is_lasting: bool) -> Fate | None:
+        if not (row.was_regular or background.had_worked or row.resumed_s is None):
+            return None
+        if self.passes_on(row):
+            return Fate(row, Outcome.UNTRIED) if self._met_the_fault(row, background) else None
+        is_persistent = self._is_persistent(row, background, MIN_FAILURES)
+        denied_s = self._last_attempt_s(row) if is_persistent else 0.0
+        if not self._has_ended(row) and self._keeps_failing(row, background, is_lasting=is_lasting):
+            return Fate(row, Outcome.UNSERVED, denied_s=self._last_attempt_s(row))
+        if not (self._met_the_fault(row, background) or (is_persistent and row.first_s <= self.impact.deadline_s)):
+            return None
+        if row.resumed_s is not None:
+            return Fate(row, Outcome.SERVED, row.resumed_s, denied_s)
+        return Fate(row, Outcome.UNSERVED if self._has_given_up(row) else Outcome.UNTRIED, denied_s=denied_s)
+
+    def _met_the_fault(self, row: Interruption, background: Background) -> bool:
+        """A user that slept through the fault meets it with its next request, as when it was logged out."""
+        if background.is_clean or self._has_given_up(row):
+            return min(row.first_s, row.served_s or row.first_s) <= self.over_s
+        periods = (period for outage in self.impact.outages.values() for period in outage.periods)
+        return any(begin_s <= row.last_s and row.first_s <= end_s for begin_s, end_s in periods)
+
+    def _is_persistent(self, row: Interruption, background: Background, least: int) -> bool:
+        """Whether each user made so many attempts in vain, and not all at once."""
+        length_s = row.last_s - row.noticed_s
+        if _attempts(row) < least or row.last_s - row.last_noticed_s < HANGS_S:
+            return False
+        if not (row.was_regular or background.had_worked):
+            return False
+        # Those during the outage say nothing about whether the later ones are ordinary.
+        share = min((row.last_s - self.over_s) / length_s, 1) if row.last_s > self.over_s else 1
+        return not background.is_chance(_attempts(row) * share, self.present)
+
+    def _keeps_failing(self, row: Interruption, background: Background, *, is_lasting: bool) -> bool:
+        until_s = self.impact.deadline_s if self._has_left(row) else self.over_s
+        if self._last_attempt_s(row) <= until_s or not (row.was_regular or background.had_worked):
+            return False
+        return is_lasting or self._is_persistent(row, background, MIN_FAILURES)
+
+    def _is_lasting(self, rows: Sequence[Interruption], background: Background) -> bool:
+        """Whether the users together show that it does not pass, although each may have tried only once."""
+        late = [row for row in rows if self._last_attempt_s(row) > self.over_s and not self.passes_on(row)]
+        if not late or any(map(self._has_ended, late)):
+            return False
+        if any(row.name in self._down or self._is_persistent(row, background, 2) for row in late):
+            return True
+        attempts = sum(row.failures for row in late)
+        is_clear = attempts >= MIN_FAILURES or any(self._met_the_fault(row, background) for row in late)
+        return rows[0].kind is InterruptionKind.REDIRECT and is_clear and not background.is_chance(attempts, 1)
+
+    def _has_given_up(self, row: Interruption) -> bool:
+        """Whether users that had been served stopped, idled or were stuck after their last failure."""
+        if row.served_s is None or row.resumed_s is not None or self._has_left(row):
+            return False
+        if row.ending is InterruptionEnd.STOPPED:
+            return True
+        # A request that is still unanswered has a row of its own.
+        patience_s = {Activity.IDLE: RELAPSE_S, Activity.BUSY: self.impact.bound_s}.get(row.activity)
+        return patience_s is not None and row.end_s - max(row.last_s, self.over_s) >= patience_s
+
+    def _last_attempt_s(self, row: Interruption) -> float:
+        """When it was sent, if it took as long as the first: giving up says nothing about the server."""
+        took_s = max(row.noticed_s - row.first_s, 0)
+        return row.last_s - took_s - self._stalls.lateness_s(row.last_s)
+
+    def _of_pause(self, row: Interruption, background: Background) -> Fate | None:
+        impact, length_s = self.impact, (row.resumed_s or row.last_s) - row.first_s
+        if self._stalls.long(row.first_s, row.last_s):
+            length_s -= self._stalls.delay_s(row.first_s, row.last_s)
+            if length_s < max(HANGS_S, STALL_FACTOR * row.usual_s):
+                return None
+        if background.is_ordinary_pause(length_s):
+            return None
+        if not (row.was_regular or (background.had_worked and not background.was_pending)):
+            return None
+        denied_s = row.last_s - self._stalls.lateness_s(row.last_s)
+        is_during = row.first_s <= self.over_s + row.usual_s
+        # It may also follow a reconnect, or the first pushes after one.
+        follows = (row.previous_s or 0) >= impact.begin_s and row.first_s <= impact.deadline_s
+        if self._has_ended(row) or (not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s):
+            if not is_during:
+                return None
+            # Any request may be slow, and any feed quiet, at some time of a long fault.
+            is_tied = row.first_s <= impact.injected_s + HANGS_S + row.usual_s or row.end_s >= impact.healed_s - GAP_S
+            denied_s *= (is_tied or follows) and not only_slows(impact.fault)
+            return Fate(row, Outcome.SERVED, row.resumed_s or row.end_s, denied_s)
+        is_request = row.kind is InterruptionKind.WAIT
+        if background.runs_dry or not (is_during or follows or (is_request and length_s >= impact.bound_s)):
+            return None
+        until_s = impact.deadline_s if self._has_left(row) or only_slows(impact.fault) else self.over_s
+        if row.ending is not InterruptionEnd.STOPPED and (row.last_s <= until_s or length_s < RELAPSE_S):
+            return Fate(row, Outcome.UNTRIED)
+        return Fate(row, Outcome.UNSERVED, denied_s=denied_s if is_request or row.kind is InterruptionKind.PUSH else 0)
+
+    def _has_ended(self, row: Interruption) -> bool:
+        return row.ending is InterruptionEnd.SERVED and row.end_s <= self._requests.cutoff_s
+
+    def _has_left(self, row: Interruption) -> bool:
+        """Whether its users were no longer needed, or their worker was lost."""
+        is_lost = row.ending is InterruptionEnd.OPEN and row.end_s < self._requests.end_s - RELAPSE_S
+        return is_lost or row.ending is InterruptionEnd.EXCUSED
+
+
+def _attempts(row: Interruption) -> float:
+    return row.failures / row.users

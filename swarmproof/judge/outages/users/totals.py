@@ -1,0 +1,144 @@
+"""Counts the users that each fault affected, and adds to its impact what only they show."""
+
+from bisect import bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, State, UnservedUsers
+from swarmproof.judge.outages.periods import STALLED, Incident
+from swarmproof.judge.outages.recovery import UserRecovery
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.judge.outages.users.background import Background
+from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
+from swarmproof.records.service.interruptions import Interruption, InterruptionKind
+from swarmproof.records.service.routes import route_of
+
+_Group = tuple[str, InterruptionKind, str, str]
+
+
+def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
+    """Complete impacts that have the outages of their names. Runs of releases up to 0.4.0 lack the records for it."""
+    load = requests.latency.evidence.load
+    if not (classes := set(filter(load.is_attributed, load.classes))):
+        return
+    running = sum((load.classes[name].running for name in classes), Counter[int]())
+    windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
+    names: dict[str, list[str]] = defaultdict(list)
+    for name in requests.latency.operations():
+        names[route_of(name)].append(name)
+    groups: dict[_Group, list[Interruption]] = defaultdict(list)
+    for row in interruptible(requests.interruptions):
+        if row.class_name in classes:
+            groups[_group_of(row)].append(row)
+    fates: dict[FaultWindow, list[Fate]] = defaultdict(list)
+    for (_, _, route, _), rows in groups.items():
+        background = Background(rows, names[route] or [rows[0].name], requests, impacts)
+        for window, within in _by_window(rows, windows).items():
+            fates[window] += window.fates(within, background)
+    for window in windows:
+        window.impact.users = _count(window, fates[window])
+        window.impact.unserved = list(_unserved(window.impact, fates[window]))
+        _add_bounds(window, fates[window], requests)
+
+
+def _group_of(row: Interruption) -> _Group:
+    return row.class_name, row.kind, route_of(row.name), row.destination
+
+
+def _present(running: Counter[int], impact: Impact) -> int:
+    return max(running[second] for second in range(impact.first - 1, int(min(impact.healed_s, impact.stop)) + 1))
+
+
+def _by_window(rows: Sequence[Interruption], windows: Sequence[FaultWindow]) -> dict[FaultWindow, list[Interruption]]:
+    begins_s = [window.impact.begin_s for window in windows]
+    found = defaultdict(list)
+    for row in interruptible(rows):
+        if place := bisect_right(begins_s, row.last_noticed_s):
+            for window in windows[place - 1 :]:
+                found[window].append(row)
+                if not window.passes_on(row):
+                    break
+    return found
+
+
+def _count(window: FaultWindow, fates: Sequence[Fate]) -> UserRecovery:
+    impact = window.impact
+    lost = [fate.row for fate in fates if fate.outcome is Outcome.UNSERVED]
+    redirected = [row for row in lost if row.kind is InterruptionKind.REDIRECT]
+    # One that the next fault took over may have been served in between.
+    waiting = [fate.row for fate in fates if fate.outcome is Outcome.UNTRIED and not fate.row.has_relapsed]
+    unserved, not_served = _users_left_with(lost), _users_left_with([*lost, *waiting])
+    rows = [fate.row for fate in fates]
+    first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
+    carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
+    affected = max(first, min(first + carried, window.present), not_served, *(row.users for row in rows))
+    served = [fate for fate in fates if fate.outcome is Outcome.SERVED and affected > not_served]
+    return UserRecovery(
+        fault=impact.fault.id,
+        present=max(window.present, affected),
+        affected=affected,
+        served_again=affected - not_served if served else 0,
+        unserved=unserved,
+        redirected=_users_left_with(redirected),
+        redirected_to=sorted({row.destination for row in redirected}),
+        after_s=max((_took_s(impact, fate.row, fate.served_s) for fate in served), default=None),
+        at_least_s=max((_took_s(impact, fate.row, fate.row.last_s) for fate in served), default=None),
+    )
+
+
+def _took_s(impact: Impact, row: Interruption, until_s: float) -> float:
+    """A rolling fault has no single begin, so each interruption counts from its own."""
+    since_s = max(row.first_s, impact.begin_s) if impact.fault.kind in IN_TURN else impact.begin_s
+    return round(max(until_s - since_s, 0.0), 4)
+
+
+def _users_left_with(rows: Iterable[Interruption]) -> int:
+    """Count the users of interruptions that were open together. Each has one per route, of which one is primary."""
+    by_class: dict[str, Counter[_Group | None]] = defaultdict(Counter)
+    for row in rows:
+        by_class[row.class_name][_group_of(row)] += row.users
+        by_class[row.class_name][None] += row.users * row.is_primary
+    return sum(max(counts.values()) for counts in by_class.values())
+
+
+def _unserved(impact: Impact, fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
+    groups: dict[tuple[InterruptionKind, str, bool], list[Fate]] = defaultdict(list)
+    for fate in fates:
+        is_late = fate.outcome is Outcome.SERVED and impact.deadline_s < min(fate.denied_s, impact.next_s)
+        if is_late or fate.outcome is Outcome.UNSERVED:
+            groups[fate.row.kind, route_of(fate.row.name), is_late].append(fate)
+    for alike in groups.values():
+        rows = [fate.row for fate in alike]
+        example = max(rows, key=lambda row: (row.users, row.last_s))
+        yield UnservedUsers(example, _users_left_with(rows), max(fate.served_s for fate in alike))
+
+
+def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) -> None:
+    impact = window.impact
+    by_name: dict[str, list[Fate]] = defaultdict(list)
+    for fate in fates:
+        if fate.denied_s:
+            by_name[fate.row.name].append(fate)
+    measured_s = impact.recovery_s or 0.0
+    for name, denied in by_name.items():
+        until_s = max(fate.denied_s for fate in denied)
+        if until_s > impact.healed_s + RELAPSE_S and (cause := impact.script_cause(requests.latency, name)):
+            until_s = cause.since_s
+        if (outage := impact.outages.get(name)) and outage.script_cause:
+            until_s = outage.script_cause.since_s
+        least_s = max(_took_s(impact, fate.row, min(fate.denied_s, until_s)) for fate in denied)
+        # A user that last failed within the outage of the names only slept from then on.
+        beyond = (fate for fate in denied if _took_s(impact, fate.row, fate.denied_s) > measured_s)
+        most_s = max((_took_s(impact, fate.row, fate.served_s or fate.denied_s) for fate in beyond), default=0.0)
+        impact.user_bounds_s[name] = least_s, max(least_s, most_s)
+        _add_gap_in_pushes(impact, name, denied)
+
+
+def _add_gap_in_pushes(impact: Impact, name: str, fates: Sequence[Fate]) -> None:
+    """A push that never came has no record, so the timeline of its name lacks this outage."""
+    gaps = [fate for fate in fates if fate.row.kind is InterruptionKind.PUSH and fate.outcome is Outcome.SERVED]
+    if gaps and (outage := impact.outages.get(name)) and outage.state is State.WORKS and not outage.incidents:
+        row, _, served_s, denied_s = max(gaps, key=lambda fate: fate.served_s - fate.row.first_s)
+        bounds = row.first_s - row.usual_s, served_s, row.first_s, denied_s
+        outage.set_incidents([Incident(name, STALLED, *bounds, has_ended=True)], impact.begin_s)
