@@ -82,6 +82,7 @@ class LoadAccounts(Accounts):
 
     def after_start(self) -> None:
         recorder.has_background_calls = True
+        self._recording.service.note_activity(monotonic_ns())
         if (lane := self._lanes.get(getcurrent())) is not None:
             Pace.returned(lane.pace, monotonic_ns())  # the caller goes on, but for a schedule the call has not ended
             lane.pace.has_yielded = False
@@ -138,7 +139,7 @@ class LoadAccounts(Accounts):
 
     def life_of(self, rpc: Rpc) -> StreamLife:
         head_ns = max(rpc.connection.heard_ns, rpc.sent_ns)
-        life = StreamLife(self._recording.operation(rpc.method.path), rpc.intended_ns, head_ns)
+        life = StreamLife(self._recording.operation(rpc.method.path), rpc.intended_ns, head_ns, self._recording.service)
         life.expect_events()
         return life
 

@@ -175,6 +175,9 @@ class HttpEngineConnection(StreamConnection):
         super().__init__(*arguments)
         self._fast_path = self._columns.fast_path_of(HttpFastPath, self.client.mix)
 
+    def main_operation(self) -> str:
+        return self._fast_path.shots[0].key
+
     def _dial(self, timeout_s: float) -> None:
         with dialling:
             sock, tls = connect(self.endpoint, self.client.terms, timeout_s)

@@ -90,10 +90,14 @@ class FixedRecording(Recording):
     def __init__(self, environment: Any, host: str, class_name: str = "") -> None:
         super().__init__(environment, "HTTP", host, dict, class_name)
         self._host = host
+        self._by_method: dict[str, HttpRecording] = {}
 
     def _of(self, key: str) -> tuple[HttpRecording, str]:
         method, _, name = key.partition(" ")
-        return recording_of(self._environment, method, self._host, self.class_name), name
+        if method not in self._by_method:  # not the shared one: the engine's greenlet does not identify the user
+            self._by_method[method] = HttpRecording(self._environment, method, self._host, self.class_name)
+            self._by_method[method].user = self.user
+        return self._by_method[method], name
 
     def tally(self, name: str, length: int) -> Any:
         recording, name = self._of(name)
@@ -121,6 +125,7 @@ class FixedClient(Client):
         self.cookies = cookies
         super().__init__(user, Endpoint(address.host, address.port, tls=address.tls))
         self.recording = FixedRecording(user.environment, address.authority, type(user).__name__)
+        self.recording.user = user
         self.connection.timeout_s = terms.network_timeout_s
 
     def _session(self) -> Session:

@@ -4,6 +4,8 @@ from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any
 
+from gevent import getcurrent
+
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.listeners import prepend_listener
@@ -12,6 +14,7 @@ from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
+from swarmproof.records.tracking.user_life import USER_LIFE
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.transport.connecting import add_time
 
@@ -66,6 +69,8 @@ class HttpRecording(Recording):
         tally.intended.append(intended_ns)
         tally.call.append(call_ns)
         tally.returned.append(return_ns)
+        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+            life.service.note_reply(tally.operation, call_ns, return_ns)
         (self._first_bytes.get(name) or self.first_byte_of(name))(first_byte_ns or return_ns - call_ns)
         return True
 

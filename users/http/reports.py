@@ -10,10 +10,10 @@ from locust.exception import CatchResponseError, LocustError, ResponseError, Sto
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
-from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import StreamLife
+from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 # The arguments of Locust's request event. A script may add others for its listeners.
@@ -86,9 +86,7 @@ class RequestReport:
         name, times, meta = self._name, self._times, self._meta
         extra = None
         if failure is None and response.diverted_to:
-            recorder.evidence.count_diversion(
-                recording.operation(name if meta is None else meta["name"]), response.diverted_to
-            )
+            count_redirect(recording.operation(name if meta is None else meta["name"]), response.diverted_to)
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             first_byte_ns = response.first_byte_ns

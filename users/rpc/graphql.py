@@ -114,7 +114,7 @@ class GraphQLClient(RpcClient):
         if is_sent:
             session: Any = self.connection.session
             pushes.on_close = partial(self._unsubscribe, session, self._stream)
-        return self._iterate(pushes, is_open=is_sent)
+        return self._iterate(pushes, is_open=is_sent, subscription=name)
 
     def _unsubscribe(self, session: _GraphQLSession, stream: str) -> None:
         connection, message = self.connection, session.codec.unsubscribe(stream)

@@ -61,6 +61,7 @@ class Keepalive:
         self._interval_s = interval_s
         user = client.user
         self._recording = Recording.of_user(user, REQUEST_TYPE, client.connection.endpoint.address)
+        self._recording.serves_user = False
         self._recording.breaker = None
         self._greenlet: Any = None
 

@@ -331,6 +331,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
         if good:
             self.client.dialects_seen.chosen = True
             self._count(good, now_ns)
+            self.note_served(good[0].first_call_ns, now_ns)
             self._answered_call_ns = good[-1].call_ns
             if self.slots.is_instant:
                 self.slots.ready += [(now_ns, None)] * len(good)

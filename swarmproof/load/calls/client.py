@@ -84,7 +84,7 @@ class CallClient(Client):
         It begins with the unread ones that arrived since the latest request was sent, and ends after `timeout` seconds.
         If the connection is lost, or pushes had to be dropped, it ends and records a failure.
         """
-        is_open = self._open_to_listen()
+        is_open = self._open_to_listen(name)
         pushes = Pushes(self, name, timeout)
         if is_open:
             self.inbox.catch_up(pushes)
@@ -101,17 +101,20 @@ class CallClient(Client):
         pushes = Pushes(self, None, timeout, call.request_id, call.session)
         if call.request_id is not None:
             self.inbox.catch_up(pushes, call.name)
-        return self._iterate(pushes, is_open=call.request_id is not None)
+        return self._iterate(pushes, is_open=call.request_id is not None, subscription=call.name)
 
-    def _iterate(self, pushes: Pushes, *, is_open: bool) -> Pushes:
+    def _iterate(self, pushes: Pushes, *, is_open: bool, subscription: str = "") -> Pushes:
         note_expected_pushes(self.user)
+        if subscription and not self.connector.is_reader:
+            pushes.topic = subscription
+            self.recording.service.listen(monotonic_ns(), subscription)
         if is_open:
             self.inbox.attach(pushes)
         else:
             pushes.close()
         return pushes
 
-    def _open_to_listen(self) -> bool:
+    def _open_to_listen(self, name: str | None = None) -> bool:
         if not self.connector.is_prepared:
             self.pace.release()  # or another user's request would be late by this reconnect
         try:
@@ -123,7 +126,7 @@ class CallClient(Client):
             self.last_failure = failure
             return False
         self.connector.start_requests.note_use()
-        self.push_recording.note_listening()
+        self.push_recording.note_listening(name)
         return True
 
     # -- replies -------------------------------------------------------------------------------------------------
@@ -261,6 +264,7 @@ class CallClient(Client):
 
     def close(self) -> None:
         super().close()
+        self.recording.stop_listening()
         self.last_sent_ns = monotonic_ns()  # the script does not want this connection's pushes on the next one
 
     def serve_reader(self, recording: Recording, timeout_s: float) -> None:

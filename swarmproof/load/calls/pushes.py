@@ -12,6 +12,7 @@ from gevent.event import Event
 from swarmproof.load.calls.backlogs import Arrival, Backlog, UnreadPushes
 from swarmproof.load.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
 from swarmproof.protocols.calls.messages import Push, StreamEnd
+from swarmproof.records.measurements.request_names import MAX_NAMES
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
@@ -51,9 +52,15 @@ class Pushes:
         self._backlog = Backlog(client.inbox.limit_bytes)
         self._arrived = Event()
         self._is_closed = self._was_read = False
+        #: What it listens to: a name of pushes, a subscription, or None for everything.
+        self.topic = name
+        #: The rows of the pushes that were offered to it.
+        self._rows: set[str] = set()
 
     def __del__(self) -> None:
         """End the subscription after a `break`. One that was never read may be meant for `on_push`."""
+        if self._was_read and not self._is_closed:
+            self._stop_listening()
         if self.on_close is None or self._is_closed or not self._client.connection.is_open:
             return
         if self._was_read:
@@ -76,6 +83,8 @@ class Pushes:
                 if push.error is None and not isinstance(push, StreamEnd):
                     return push.payload
                 self._is_closed = isinstance(push, StreamEnd) and self._stream is not None
+                if self._is_closed and push.error is None:
+                    self._stop_listening()
                 if push.error is not None:
                     client.last_failure = ServerError.of(push.error)
                     if client.connector.is_direct:
@@ -102,16 +111,26 @@ class Pushes:
         if not self._is_closed:
             self._is_closed = True
             self._backlog.arrivals.clear()
+            if self._stream is not None or not self._is_overdue:  # after a timeout, the server goes on pushing
+                self._stop_listening()
             if self.on_close is not None:
                 self.on_close()
+
+    def _stop_listening(self) -> None:
+        """The script has what it wanted, so a silence is no interruption until it listens again."""
+        connection = self._client.connection
+        if self._rows and connection.is_open and connection.session is self._session:
+            self._client.push_recording.stop_listening(self._rows, self.topic)
 
     @property
     def _is_overdue(self) -> bool:
         return self._deadline_ns is not None and monotonic_ns() > self._deadline_ns
 
-    def _offer(self, arrival: Arrival) -> None:
+    def _offer(self, arrival: Arrival, row: str = "") -> None:
         if not self._is_closed and arrival.belongs_to(self._name, self._stream):
             self._backlog.add(arrival)
+            if row and len(self._rows) < MAX_NAMES:
+                self._rows.add(row)
             self._arrived.set()
 
 
@@ -125,6 +144,7 @@ class Inbox:
         "_greetings",
         "_iterators",
         "_previous_ns",
+        "_row",
         "_session",
         "_setup_streams",
         "_share_bytes",
@@ -138,6 +158,8 @@ class Inbox:
     def __init__(self, client: "CallClient") -> None:
         self._client = client
         self._session: Any = None
+        #: That of the push which is being distributed.
+        self._row = ""
         self._iterators: list[weakref.ref[Pushes]] = []
         #: The subscriptions of `on_connect`. The server may reject one after that has returned.
         self._setup_streams: tuple[Any, ...] = ()
@@ -200,6 +222,8 @@ class Inbox:
         connection, connector = client.connection, client.connector
         if type(push) is not StreamEnd or push.error is not None:
             self._record(push, arrival.size_bytes, arrival.at_ns)
+        else:
+            self._row = ""
         if self.exchanges or self._iterators:
             self._offer(arrival)
         # `is_ready` implies the slower test.
@@ -222,7 +246,7 @@ class Inbox:
             exchange.offer(arrival)
         for known in self._iterators:
             if (iterator := known()) is not None and iterator._session is self._session and not iterator._is_overdue:
-                iterator._offer(arrival)
+                iterator._offer(arrival, self._row)
 
     def _discard_before_requests(self) -> None:
         self._trimmed_at_id = self._client.connection.last_id
@@ -248,7 +272,7 @@ class Inbox:
         connection, connector = client.connection, client.connector
         was_ready, connection.is_ready, connector.is_in_push = connection.is_ready, False, True
         try:
-            name = client.row_of(push)
+            name = self._row = client.row_of(push)
             if push.error is None:
                 if client.has_sent_at and (sent_at_s := client.user.sent_at(push.payload)) is not None:
                     since_ns = now_ns - max(0, int(time_ns() - sent_at_s * 1e9))

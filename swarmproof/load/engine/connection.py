@@ -38,6 +38,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.records.service.rhythm import LONG_NS
 
 if TYPE_CHECKING:
     import _socket
@@ -132,6 +133,19 @@ class EngineConnection(BaseConnection):
         tally = self.tally(request.name, 0)  # one for all lengths, of which there may be any number
         tally.lengths_sum += request.length
         tally.add(request.intended_ns, request.first_call_ns, return_ns)
+        self.note_served(request.first_call_ns, return_ns)
+
+    def note_served(self, call_ns: int, return_ns: int) -> None:
+        """Tell the user's service of a reply. The fast path need not: a failure or a long wait ends that."""
+        service = self.recording.known_service
+        if service.working and return_ns - call_ns < LONG_NS:
+            service.served_ns = return_ns
+        else:
+            self.recording.service.note_reply(self.main_operation(), call_ns, return_ns)
+
+    def main_operation(self) -> str:
+        """Return the name under which the user's long waits are recorded."""
+        return next((tally.operation for tally in self._tallies.values()), self.first_name)
 
     def told_breaker(self, successes: int, caller: Any = None) -> None:
         """Tell the circuit breaker, if there is one, of requests that ended well."""
@@ -151,6 +165,9 @@ class EngineConnection(BaseConnection):
 
     def run(self) -> None:
         """In the user's greenlet, until that is stopped: GreenletExit from outside, or `finish` and all is answered."""
+        service = self.recording.service
+        service.has_one_route = True
+        service.working.clear()
         try:
             self.begin()
             while not self.finished.is_set():

@@ -24,6 +24,7 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.descriptors import BY_DESCRIPTOR, RECV_BYTES
 from swarmproof.load.engine.fast_path import FastPath, Times
 from swarmproof.load.engine.state import Batch, Ready, Request
+from swarmproof.records.service.rhythm import LONG_NS
 
 # Replies that the parser handles before the stream is tried again; doubles each time that it fails at once, so that
 # a server that answers in another order, which is its right, is not tried for ever.
@@ -189,7 +190,7 @@ class StreamConnection(EngineConnection):
     def _receive_in_pieces(self, data: bytes) -> bytes:
         now_ns = self._now()
         columns, fd = self._columns, self._fd
-        start, freed = 0, 0
+        start, freed, call_ns = 0, 0, columns.call_ns[fd]
         while start < len(data):
             due = columns.due[fd]
             left = len(due) - self._matched
@@ -216,6 +217,8 @@ class StreamConnection(EngineConnection):
                 whole = self._answered + correct
                 self._matched = self.start_of(whole) if due else 0
             freed += self._settle_first(whole, now_ns)
+        if freed:
+            self.note_served(call_ns, now_ns)
         if not self.is_open:
             self.slots.free(freed, now_ns)
             return b""
@@ -355,6 +358,8 @@ class StreamConnection(EngineConnection):
     def sweep(self, now_ns: int) -> None:
         if self._is_streaming:
             if not self.is_overdue(now_ns):
+                if now_ns - self._columns.call_ns[self._fd] > LONG_NS // 2:
+                    self._leave_fast_path()  # so that `note_served` sees the end of this wait
                 if self.slots.ready:
                     self.go([])
                 return

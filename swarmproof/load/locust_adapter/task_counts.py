@@ -1,18 +1,23 @@
-"""Counts the tasks that users begin. Locust has no event for a task, and drops what a task returns."""
+"""Counts the users' tasks, and how they end. Locust has no event for a task, and drops what a task returns."""
 
 from collections.abc import Callable
+from functools import partial
+from time import monotonic_ns
 from types import AsyncGeneratorType, CoroutineType, FunctionType
 from typing import Any
 
-from gevent import getcurrent, sleep
+from gevent import GreenletExit, getcurrent, sleep
 from locust.exception import StopUser
 from locust.user.task import DefaultTaskSet, TaskSet
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
-from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to_stop
+from swarmproof.load.locust_adapter.users import STOPPING, note_stopped_users, was_told_to_stop
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.user_life import USER_LIFE, UserLife
+from swarmproof.records.service.task_times import TaskEnd
+from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.user_life import LANE, USER_LIFE, Lane, UserLife
 
 UserCallback = Callable[[Any], None]
 
@@ -41,15 +46,26 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if not life.tasks:
                 on_first_task(self.user)
             life.tasks += 1
-            life.task_runs[task.__qualname__ if is_function else task_name(task)].count += 1
+            runs, service = life.task_runs[task.__qualname__ if is_function else task_name(task)], life.service
+            lane = lane_of(greenlet)
+            lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
+            began_ns = monotonic_ns() if (weight := runs.begin()) else 0
             try:
                 if not (is_function and is_plain):
                     original(self, task)
                 elif (result := task(self.user if is_root else self)) is not None:
                     note_result(life, result)
-            except StopUser:
-                on_stop_user(self.user)
+            except BaseException as error:
+                runs.end(
+                    end_by(error, self.user, partial(end_of, lane, service, served_ns, tried_ns)), began_ns, weight
+                )
+                if isinstance(error, StopUser):
+                    on_stop_user(self.user)
                 raise
+            if weight or lane.has_failed or service.served_ns is served_ns:
+                runs.end(end_of(lane, service, served_ns, tried_ns), began_ns, weight)
+            else:
+                runs.completed += 1
 
         return execute_task
 
@@ -57,6 +73,38 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
     for owner in (DefaultTaskSet, TaskSet):
         patches.unwrap(owner, "execute_task")
         patches.wrap(owner, "execute_task", counting)
+
+
+def lane_of(greenlet: Any) -> Lane:
+    lane: Lane | None = getattr(greenlet, LANE, None)
+    if lane is None:
+        setattr(greenlet, LANE, lane := Lane())
+    return lane
+
+
+def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
+    """Return how an exception has ended a task. `ordinary_end` calls `end_of`."""
+    if isinstance(error, GreenletExit) or (isinstance(error, StopUser) and user._state == STOPPING):
+        return TaskEnd.CUT_OFF
+    end = ordinary_end()
+    return end if isinstance(error, ENDINGS) else TaskEnd.FAILED
+
+
+def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
+    """Return how a task has ended, given the service's two times at its start, and note one that sent nothing.
+
+    The times are compared by identity, because a coarse clock can give two requests the same value.
+    """
+    if lane.has_failed:
+        return TaskEnd.FAILED
+    if service.served_ns is not served_ns:
+        return TaskEnd.COMPLETED
+    if service.tried_ns is not tried_ns:
+        return TaskEnd.FAILED if service.is_disconnected else TaskEnd.COMPLETED
+    if service.is_closed:  # another lane has stopped the user, so that its requests are no longer noted
+        return TaskEnd.COMPLETED
+    service.note_empty_task(monotonic_ns())
+    return TaskEnd.SENT_NOTHING
 
 
 def note_result(life: UserLife, result: Any) -> None:

@@ -9,6 +9,7 @@ skipped, as locust-plugins does for `--iterations`, nothing is skipped.
 
 import random
 from collections import defaultdict
+from functools import partial
 from types import FunctionType
 from typing import Any, ClassVar, Final
 
@@ -19,13 +20,30 @@ from locust.user.task import LOCUST_STATE_RUNNING, LOCUST_STATE_STOPPING, LOCUST
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.runtime.optimizations import Optimization
-from swarmproof.load.locust_adapter.task_counts import is_locusts_method, note_result
+from swarmproof.load.locust_adapter.task_counts import end_by, end_of, is_locusts_method, lane_of, note_result
 from swarmproof.load.locust_adapter.task_starts import current_gate
-from swarmproof.records.tracking.user_life import TaskRuns, UserLife, life_of
+from swarmproof.records.service.task_runs import TaskRuns
+from swarmproof.records.service.task_times import TaskEnd
+from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.user_life import UserLife, life_of
+
+
+class _Uncounted(TaskRuns):
+    """Never asks for a run to be timed, and keeps none."""
+
+    __slots__ = ()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.untimed = -1
+
+    def end(self, end: TaskEnd, began_ns: int = 0, weight: int = 0) -> None:
+        pass
+
 
 _random_bits: Final = random.getrandbits
 #: Stands in for the users of a test without records, so that the loop needs no second path.
-_UNRECORDED: Final = UserLife("", defaultdict(TaskRuns), tasks=1)
+_UNRECORDED: Final = UserLife("", defaultdict(_Uncounted), UserService.unrecorded(), tasks=1)
 _SKIPPED: Final = ("execute_next_task", "get_next_task", "schedule_task", "wait", "wait_time")
 
 
@@ -76,14 +94,24 @@ class TaskLoop(DefaultTaskSet):
         task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
         function: Any = None  # the last plain task, whose count is `runs`
         runs = _UNRECORDED.task_runs[""]
+        lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
         while True:
             if task is not function and type(task) is FunctionType and life.tasks:
                 function, runs = task, life.task_runs[task.__qualname__]
-            if task is function:  # as in `count_tasks`, without its call
+            if task is function and runs.untimed:  # as in `count_tasks`, without its call
                 life.tasks += 1
-                runs.count += 1
-                if (result := task(user)) is not None:
-                    note_result(life, result)
+                runs.untimed -= 1
+                lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
+                try:
+                    if (result := task(user)) is not None:
+                        note_result(life, result)
+                except BaseException as error:
+                    runs.end(end_by(error, user, partial(end_of, lane, service, served_ns, tried_ns)))
+                    raise
+                if (lane.has_failed or service.served_ns is served_ns) and is_recorded:
+                    runs.end(end_of(lane, service, served_ns, tried_ns))
+                else:
+                    runs.completed += 1
             else:
                 self.execute_task(task)  # type: ignore[no-untyped-call]
             if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:

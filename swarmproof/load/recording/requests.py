@@ -18,7 +18,7 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 
 import copy
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -46,10 +46,12 @@ from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, LATE_REPLY, UNRETURNED_IDS
+from swarmproof.records.service.rhythm import LONG_NS
+from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
 from swarmproof.records.tracking.stream_life import waiting_since_ns
-from swarmproof.records.tracking.user_life import count_request, life_of, note_request_name
+from swarmproof.records.tracking.user_life import count_request, fail_task, life_of, note_request_name
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.
@@ -57,13 +59,16 @@ EPOCH_OFFSET_S: Final = time.time() - monotonic_ns() / NS_PER_S
 
 
 UNASKED: Final = "unasked reply"
+#: Until a recording has found its user's. It is never told of a reply, so that its `working` stays empty.
+_NO_SERVICE: Final = UserService.unrecorded()
+_UNRECORDED: Final = UserService.unrecorded()
 
 
 class Recording:
     """Records the requests of one client: `request_type` and `url` are the same for all of them."""
 
     # Every request reads these, and the other attributes of an object become slower once it has been copied.
-    __slots__ = ("__dict__", "__weakref__", "_tallies", "breaker", "listeners", "locust_alone")
+    __slots__ = ("__dict__", "__weakref__", "_tallies", "breaker", "known_service", "listeners", "locust_alone")
 
     #: The row for names beyond the limit.
     others = OTHER_NAMES
@@ -78,6 +83,11 @@ class Recording:
     compares_replies = False
     #: Those of the client's user, if it has one connection.
     start_requests: StartRequests | None = None
+    #: Whose requests these are; None for the user of the current greenlet.
+    user: Any = None
+    #: False for requests that only keep the connection alive.
+    serves_user = True
+    _one_way_ns = 0
     _attempts: "Recording | None" = None
     #: Returns the failure to show instead of a request's, for a client that has advice to add.
     explain: Callable[[RequestFailure], RequestFailure] | None = None
@@ -96,10 +106,26 @@ class Recording:
         self.locust_alone = [listener for listener in self.listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
         self.breaker = breaker_of(environment, url)
+        #: For hot paths, which use `service` unless a name is in its `working`.
+        self.known_service = _NO_SERVICE
 
     @staticmethod
     def of_user(user: Any, request_type: str, url: str) -> "Recording":
-        return Recording(user.environment, request_type, url, user.context, type(user).__name__)
+        recording = Recording(user.environment, request_type, url, user.context, type(user).__name__)
+        recording.user = user
+        return recording
+
+    @property
+    def service(self) -> UserService:
+        """That of the user, which gets one only when it starts."""
+        if self.known_service is not _NO_SERVICE:
+            return self.known_service
+        greenlet = getattr(self.user, "greenlet", None)
+        life = life_of(getcurrent() if self.user is None else greenlet)
+        service = _UNRECORDED if life is None else life.service
+        if greenlet is not None:
+            self.known_service = service
+        return service
 
     def use_node(self, address: str) -> None:
         """Count the following requests for this node. Each node has separate tallies, so a request costs no more."""
@@ -113,6 +139,32 @@ class Recording:
     def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
         recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)
         count_request(life_of(getcurrent()), operation, outcome, self.class_name)
+        if outcome == OK:
+            self._note_success(operation, call_ns, return_ns)
+        elif outcome in (FAILED, UNKNOWN):
+            self._note_interruption(operation, call_ns, return_ns)
+        else:
+            self.service.note_activity(return_ns)
+
+    def _note_success(self, operation: str, call_ns: int, return_ns: int) -> None:
+        role = self.role
+        if role is Role.PUSH:
+            self.service.note_push(operation, return_ns)
+        elif role is Role.CONNECT:
+            self.service.note_connection(return_ns)
+        elif role is Role.REQUEST and self.serves_user and return_ns != self._one_way_ns:
+            self.service.note_reply(operation, call_ns, return_ns)
+        elif self.serves_user:
+            self.service.note_auxiliary(operation, return_ns)
+
+    def _note_interruption(self, operation: str, call_ns: int, return_ns: int) -> None:
+        is_of_connection = self.role is Role.CONNECT or not self.serves_user
+        if not is_of_connection:  # the task's request may still succeed after another attempt
+            fail_task()
+        if is_of_connection or (self.role is Role.PUSH and operation == self.operation(LISTEN)):
+            self.service.note_connection_failure(operation, call_ns, return_ns)
+        else:
+            self.service.note_failure(operation, return_ns if self.role is Role.PUSH else call_ns, return_ns)
 
     def refuses(self, name: str | None = None) -> bool:
         """Whether the circuit breaker refuses the call that is about to be made; the refusal is counted then.
@@ -126,6 +178,7 @@ class Recording:
         note_loss(getcurrent(), now_ns)
         if operation and (life := life_of(getcurrent())):
             life.note_failed_request(operation)
+            self._note_interruption(operation, now_ns, now_ns)
         if log := OBSERVERS.get(getcurrent()):
             method = self.request_type.upper()
             log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)
@@ -207,6 +260,10 @@ class Recording:
             tally.intended.append(intended_ns)
             tally.call.append(call_ns)
             tally.returned.append(return_ns)
+            if return_ns - call_ns < LONG_NS and tally.operation in self.known_service.working:
+                self.known_service.served_ns = return_ns
+            else:
+                self._note_success(tally.operation, call_ns, return_ns)
             return
         self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
         if self.node:
@@ -282,6 +339,8 @@ class Recording:
             intended_ns = waiting_since_ns(intended_ns, now_ns)
         operation = self._row(name)[0]
         count_request(None, operation, CANCELLED, self.class_name)
+        if self.serves_user:
+            self.service.note_cancelled(operation, max(call_ns, intended_ns), now_ns)
         recorder.latency.cancelled(operation, intended_ns, max(call_ns, intended_ns), now_ns)
 
     def interrupted(
@@ -331,11 +390,17 @@ class Recording:
 
     def goes_one_way(self, name: str, return_ns: int = 0) -> None:
         """Count a send that expects no reply, so that its success and its time are not taken for a reply's."""
+        self._one_way_ns = return_ns
         recorder.evidence.sends[self.operation(name)][(return_ns or monotonic_ns()) // NS_PER_S] += 1
 
-    def note_listening(self) -> None:
+    def note_listening(self, topic: str | None = None) -> None:
         """A user waits for pushes, so that the verdict can say if none came."""
         self._row(LISTEN)
+        self.service.listen(monotonic_ns(), topic)
+
+    def stop_listening(self, names: Iterable[str] | None = None, topic: str | None = None) -> None:
+        """The script expects no more pushes in these rows, or in any, until it listens to `topic` again."""
+        self.service.stop_listening(monotonic_ns(), None if names is None else list(map(self.operation, names)), topic)
 
     def note_unchecked(self, name: str) -> None:
         """A reply to this operation was accepted without a look at its content."""

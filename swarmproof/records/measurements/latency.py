@@ -58,6 +58,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run.span import Span
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.records.service.task_times import TaskTimes
 from swarmproof.records.steps import advance
 from swarmproof.records.storage.salvage import files_in, salvaging
 
@@ -93,7 +94,7 @@ _USERS_GONE_AFTER_S = 2
 _READING = "reading latencies"
 
 #: The entries of a delta that a store and its measured period keep in the same objects.
-_SHARED_WITH_MEASURED = ("evidence", "listeners", "of_listeners")
+_SHARED_WITH_MEASURED = ("evidence", "listeners", "of_listeners", "tasks")
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,6 +172,8 @@ class LatencyStore:
         self.metrics = MetricStore()
         #: No other method counts these either.
         self.refused = RefusedCalls()
+        #: The measured period shares them, so they include the warm-up.
+        self.tasks = TaskTimes()
 
     @cached_property
     def listeners(self) -> "LatencyStore":
@@ -232,6 +235,7 @@ class LatencyStore:
             self._samples_ns = joined(self._samples_ns, (first_ns + exact_ns, last_ns + exact_ns))
         self.evidence.add(delta.get("evidence", {}), exact_ns / NS_PER_S)
         self.metrics.add(delta.get("metrics", {}), shift_s)
+        self.tasks.add(delta.get("tasks", ()), shift_s)
         if of_listeners := listeners_in(delta):
             self.listeners.add(of_listeners)
         if self._name_limit is None and "names" in delta:  # runs of earlier releases keep all their names
@@ -285,7 +289,7 @@ class LatencyStore:
     def end_warm_up(self, at_ns: int) -> None:
         """Start `measured`, which gets every further delta that is not marked as warm-up."""
         self._measured = LatencyStore(self._clock, at_ns)
-        self._measured.listeners = self.listeners
+        self._measured.listeners, self._measured.tasks = self.listeners, self.tasks
 
     def measured(self) -> "LatencyStore":
         """The measured period, which leaves out the warm-up: for figures and thresholds, never for correctness."""

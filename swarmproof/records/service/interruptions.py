@@ -35,6 +35,8 @@ class InterruptionKind(StrEnum):
     PUSH = "push"
     #: Requests led to another page than before.
     REDIRECT = "redirect"
+    #: When the user stopped, it had got nothing for unusually long, without any of the above. The script may intend it.
+    SILENCE = "silence"
 
 
 class InterruptionEnd(StrEnum):
@@ -107,7 +109,7 @@ class Interruption:
     @property
     def leaves_unserved(self) -> bool:
         """Whether its users count as unserved while it lasts. A route that has never worked beside others does not."""
-        if self.was_regular:
+        if self.was_regular and self.kind is not InterruptionKind.SILENCE:
             return self.resumed_s is None or self.has_relapsed
         has_failed = self.kind in (InterruptionKind.FAILURE, InterruptionKind.CONNECTION)
         return has_failed and self.resumed_s is None and not self.has_relapsed

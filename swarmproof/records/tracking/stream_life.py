@@ -40,10 +40,14 @@ from swarmproof.records.measurements.metrics import TIME, Series
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_RESPONSE
+from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.user_life import life_of
 
 #: Outside a test, request names have no limit. Further ones share the records of this name.
 _MAX_NAMES: Final = 5_000
 _OTHERS: Final = "other streams"
+#: The user's service is told of a stream's data at most this often, which is enough to notice a silence of a second.
+_NOTE_EVERY_NS: Final = 200_000_000
 
 
 class _Times:
@@ -145,10 +149,13 @@ class StreamLife:
         "_first",
         "_gaps",
         "_has_data",
+        "_heartbeat_ns",
         "_interrupted",
         "_is_left",
         "_listens_ns",
         "_name",
+        "_note_ns",
+        "_service",
         "_since_ns",
         "_steady_ns",
         "held_ns",
@@ -161,7 +168,7 @@ class StreamLife:
         "reader",
     )
 
-    def __init__(self, operation: str, due_ns: int, head_ns: int) -> None:
+    def __init__(self, operation: str, due_ns: int, head_ns: int, service: UserService | None = None) -> None:
         self._name = streams.name(operation)
         self._first, self._gaps = self._name.first, self._name.gaps
         self._due_ns = due_ns
@@ -169,6 +176,7 @@ class StreamLife:
         self.last_ns = self._since_ns = self._listens_ns = head_ns
         #: The latest event, and the first of those that have followed each other closely up to it.
         self._event_ns = self._steady_ns = 0
+        self._heartbeat_ns = 0
         #: For how long the client has taken no data, which it leaves out of the times of events.
         self.held_ns = 0
         #: Whether the script may still fail the request. The client then calls `end_block`.
@@ -185,11 +193,23 @@ class StreamLife:
         greenlet: Any = getcurrent()
         greenlet.latest_stream, self.reader = self, ref(greenlet)
         streams.open.add(self)
+        self._service = service or (life.service if (life := life_of(greenlet)) else None)
+        #: From when on the service is told of the next data, or of the next event.
+        self._note_ns = 0
+        if self._service is not None:
+            self._service.read_stream(operation, self, head_ns)
+
+    def _serve(self, at_ns: int) -> None:
+        if self._service is not None and self.is_open:
+            self._service.note_push(self._name.operation, at_ns)
 
     def progress(self, now_ns: int) -> None:
         """Data has arrived."""
         waited_ns, name = now_ns - self._since_ns, self._name
         self.last_ns = self._since_ns = now_ns
+        if not self._expects_events and now_ns > self._note_ns:
+            self._note_ns = now_ns + _NOTE_EVERY_NS
+            self._serve(now_ns)
         if waited_ns < SHORT_NS and now_ns < name.until_ns and self._has_data:
             name.waited_ns += waited_ns
         elif not self.is_open:
@@ -204,6 +224,9 @@ class StreamLife:
 
     def listen(self, now_ns: int) -> None:
         """The client takes data again. The time since the last data was no wait for the server."""
+        if self._service is not None and self.is_open and now_ns - self._since_ns > _NOTE_EVERY_NS:
+            self._service.leave_stream(self._name.operation, self, self._since_ns)
+            self._service.read_stream(self._name.operation, self, now_ns)
         self._since_ns = self._listens_ns = now_ns
         self.is_set_aside = False
 
@@ -221,6 +244,9 @@ class StreamLife:
     def event(self, arrived_ns: int) -> None:
         """A whole event had arrived at this time, however much later it was read."""
         before_ns, self._event_ns = self._event_ns, arrived_ns
+        if arrived_ns > self._note_ns:
+            self._note_ns = arrived_ns + _NOTE_EVERY_NS
+            self._serve(arrived_ns + self.held_ns)
         if before_ns:
             gaps, gap_ns = self._gaps, arrived_ns - before_ns
             if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
@@ -238,6 +264,7 @@ class StreamLife:
 
     def heartbeat(self, arrived_ns: int) -> None:
         """Data that belongs to no event had arrived at this time. It only shows that the connection lives."""
+        self._heartbeat_ns = arrived_ns + self.held_ns
         if not (name := self._name).has_heartbeats:
             name.has_heartbeats = True
             waits = recorder.evidence.streams
@@ -336,6 +363,11 @@ class StreamLife:
         streams.open.discard(self)
         if was_open:
             self._add_steady_events(self._event_ns)
+            if self._service is not None:
+                was_waiting = self.is_awaited or self._interrupted is not None
+                self._service.leave_stream(
+                    self._name.operation, self, monotonic_ns() if was_waiting else self._heartbeat_ns
+                )
         return was_open
 
     def _unfinished(self, end_ns: int, outcome: str, *, is_awaited: bool) -> None:

@@ -7,12 +7,21 @@ from typing import Any, Final, NamedTuple
 
 from greenlet import getcurrent
 
+from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
+from swarmproof.records.measurements.roles import is_connection_attempt
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.routes import route_of
+from swarmproof.records.service.task_runs import TaskRuns
+from swarmproof.records.service.user_service import UserService
 
 #: The attribute of a user's greenlet, and of the greenlets and jobs that it starts, which holds its `UserLife`.
 USER_LIFE: Final = "user_life"
+#: The same for the `Lane`, which a greenlet gets with its first task.
+LANE: Final = "task_lane"
 
 
 class Failure(NamedTuple):
@@ -22,10 +31,11 @@ class Failure(NamedTuple):
 
 
 @dataclass(slots=True)
-class TaskRuns:
-    """How often a task was begun since the last flush. A task loop keeps this object, which saves a look-up."""
+class Lane:
+    """One greenlet that runs a user's tasks. With `--depth`, a user has several."""
 
-    count: int = 0
+    #: Whether a request of the current task has failed.
+    has_failed: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -35,6 +45,8 @@ class UserLife:
     class_name: str
     #: By the task's qualified name. The users of a class share it.
     task_runs: defaultdict[str, TaskRuns]
+    #: The visitors of a slot share it.
+    service: UserService
     tasks: int = 0
     has_start_request: bool = False
     #: Its last failure. After the first task has begun, a successful request clears it.
@@ -43,6 +55,8 @@ class UserLife:
     failed_request: tuple[str, int] = ("", -1)
     #: Set when the user begins to stop, because the requests of `on_stop` do not show why it stopped.
     end: UserEnd | None = None
+    #: Whether it stops because a feed has no row left.
+    lacks_row: bool = False
 
     def note_failed_request(self, operation: str) -> None:
         self.failure = Failure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
@@ -52,6 +66,43 @@ class UserLife:
 def life_of(greenlet: Any) -> UserLife | None:
     life: UserLife | None = getattr(greenlet, USER_LIFE, None)
     return life
+
+
+def fail_task() -> None:
+    """Note that a request of the current greenlet's task has failed."""
+    if (lane := getattr(getcurrent(), LANE, None)) is not None:
+        lane.has_failed = True
+
+
+def count_foreign_request(life: UserLife | None, operation: str, outcome: int, took_ns: int, return_ns: int) -> None:
+    """Count a request of a client that is not ours. A success without a response time is taken for a push."""
+    count_request(life, operation, outcome)
+    if life is None:
+        recorder.evidence.load.unattributed += outcome == OK and recorder.latency.listeners_since_ns is None
+        return
+    service, call_ns = life.service, return_ns - took_ns
+    if outcome == CANCELLED:
+        service.note_cancelled(operation, call_ns, return_ns)
+    elif outcome in (FAILED, UNKNOWN):
+        fail_task()
+        note = service.note_connection_failure if is_connection_attempt(operation) else service.note_failure
+        note(operation, call_ns, return_ns)
+    elif outcome != OK:  # the script has accepted that there was no response
+        service.note_activity(return_ns)
+    elif operation not in service.working and is_connection_attempt(operation):
+        service.note_connection(return_ns)
+    elif took_ns:
+        service.note_reply(operation, call_ns, return_ns)
+    else:
+        service.note_push(operation, return_ns)
+
+
+def count_redirect(operation: str, path: str) -> None:
+    """Count a success that has led to an unrelated page. Call it just before the request itself is counted."""
+    recorder.evidence.count_diversion(operation, path)
+    if (life := life_of(getcurrent())) is not None:
+        destination = life.service.note_redirect(operation, redact(path)[:TEXT_KEPT])
+        recorder.evidence.redirects.count(route_of(operation), destination, monotonic_ns() // NS_PER_S)
 
 
 def count_request(life: UserLife | None, operation: str, outcome: int, class_name: str = "") -> None:
@@ -73,6 +124,9 @@ def count_late_failure(life: UserLife | None, operation: str, class_name: str = 
     if class_name := class_name or (life.class_name if life else ""):
         recorder.evidence.load.classes[class_name].count_request(operation, OK, -1)
         count_request(life, operation, FAILED, class_name)
+    if life is not None:
+        fail_task()
+        life.service.note_failure(operation, now_ns := monotonic_ns(), now_ns)
 
 
 def count_raised_call(life: UserLife | None, error: Exception) -> None:
@@ -80,6 +134,7 @@ def count_raised_call(life: UserLife | None, error: Exception) -> None:
     if life is not None:
         life.failure = Failure(EndCause.ERROR, type(error).__name__, monotonic_ns())
         recorder.evidence.load.classes[life.class_name].raised_calls += 1
+        life.service.note_connection_failure(life.failure.detail, life.failure.at_ns, life.failure.at_ns)
 
 
 def note_request_name(life: UserLife | None, operation: str) -> None:

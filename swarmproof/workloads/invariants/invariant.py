@@ -19,7 +19,6 @@ from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.recording.background_errors import background_errors
 from swarmproof.load.locust_adapter.frames import is_rerun
-from swarmproof.load.locust_adapter.http_clients.diversions import Diversions
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.run.invariants import BLIND, HELD, UNDECIDED, VIOLATED
@@ -153,7 +152,7 @@ def invariant(
             tuple(redirects),
             tuple(shares),
         )
-        Diversions.are_counted = True
+        _LOAD_WATCH.is_wanted = True
         READERS.add(InvariantFinalReader)
         return function
 

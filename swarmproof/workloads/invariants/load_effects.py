@@ -21,7 +21,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.observers import is_observing, observing
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
 from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
-from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion
+from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.records.run.run_info import LoadEffects
 from swarmproof.records.tracking.call_log import unobserved
@@ -47,6 +47,8 @@ class LoadWatch:
 
     def __init__(self, pages: Callable[[str], list[Page]]) -> None:
         self._pages = pages
+        #: Set by the first invariant, so that other scripts are spared the cost.
+        self.is_wanted = False
         self._environment: Any = None
         self._reset()
         prepend_listener(events.init, self._on_init)
@@ -83,7 +85,7 @@ class LoadWatch:
 
     def _on_test_start(self, **_: Any) -> None:
         self._reset()
-        if Diversions.are_counted and not isinstance(self._environment.runner, MasterRunner):
+        if self.is_wanted and not isinstance(self._environment.runner, MasterRunner):
             subscribe(self._on_attempt)
 
     def _on_attempt(self, call: CallOutcome) -> None:

@@ -12,7 +12,7 @@ from types import FrameType
 from typing import Any, Final
 
 from gevent import GreenletExit, Timeout, get_hub, getcurrent
-from locust import FastHttpUser
+from locust import FastHttpUser, User
 from locust.clients import ResponseContextManager
 from locust.contrib.fasthttp import ErrorResponse, FastResponse
 from locust.runners import MasterRunner
@@ -25,7 +25,7 @@ from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
-from swarmproof.load.locust_adapter.http_clients.diversions import Diversions, diversion_of
+from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
@@ -35,7 +35,14 @@ from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import waiting_since_ns
-from swarmproof.records.tracking.user_life import UserLife, count_request, life_of
+from swarmproof.records.tracking.user_life import (
+    LANE,
+    UserLife,
+    count_foreign_request,
+    count_redirect,
+    fail_task,
+    life_of,
+)
 
 #: The error of a duration that was converted to float milliseconds and back.
 _ROUNDING_NS: Final = 1_000
@@ -93,18 +100,21 @@ class OthersRequests:
         if not in_on_stop:
             note_activity(now_ns)
         if recorder.latency.newest and _was_recorded(f"{request_type} {name}", took_ns):
-            count_request(life_of(greenlet), f"{request_type} {name}", FAILED if exception else OK)
+            outcome = FAILED if exception else OK
+            count_foreign_request(life_of(greenlet), f"{request_type} {name}", outcome, took_ns or 0, now_ns)
             return
         operation = recorder.names.operation(request_type, name)
         if not isinstance(response, _LOCUST_RESPONSES):
             recorder.evidence.custom.add(operation)
+            if not exception:
+                _count_if_indirect(greenlet)
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
             # Fired from a `finally`, as `events.request.measure` does: it looks like a success, but had no response.
             recorder.evidence.heard.add(operation)
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
             recorder.latency.cancelled(operation, since_ns - note_request(greenlet, since_ns), since_ns, now_ns)
             recorder.latency.newest = None
-            count_request(life_of(greenlet), operation, CANCELLED)
+            count_foreign_request(life_of(greenlet), operation, CANCELLED, now_ns - since_ns, now_ns)
             return
         note_loss(greenlet, now_ns if exception else None)
         if exception:
@@ -112,9 +122,17 @@ class OthersRequests:
             _note_cause(operation, exception, response)
         else:
             outcome = NO_RESPONSE if isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code else OK
-            if Diversions.are_counted and response is not None and (place := diversion_of(url, response)):
-                recorder.evidence.count_diversion(operation, place)
+            if outcome == OK and response is not None and (place := diversion_of(url, response)):
+                count_redirect(operation, place)
         record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), outcome)
+
+
+def _count_if_indirect(greenlet: Any) -> None:
+    """A thread that one user's `on_start` has started may report the requests of all users."""
+    if getattr(greenlet, LANE, None) is not None or (life := life_of(greenlet)) is None:
+        return
+    if not any(isinstance(argument, User) for argument in getattr(greenlet, "args", ())):
+        recorder.evidence.load.classes[life.class_name].indirect += 1
 
 
 def _note_cause(operation: str, exception: Any, response: Any) -> None:
@@ -175,6 +193,7 @@ class LoggedRequests:
             self._schedule()
             self._errors[f"{method} {row_name}", life_of(getcurrent())] += 1
             mark_failure_reported(error)
+            fail_task()
             note_failure(getcurrent(), time.monotonic_ns())
             if life := life_of(getcurrent()):  # the user may stop before the calls are paired
                 life.note_failed_request(f"{method} {row_name}")
@@ -185,7 +204,10 @@ class LoggedRequests:
         return iter(())
 
     def _schedule(self) -> None:
-        note_activity(time.monotonic_ns())
+        note_activity(now_ns := time.monotonic_ns())
+        if life := life_of(getcurrent()):  # its task may end before the calls are paired
+            life.service.note_activity(now_ns)
+            _count_if_indirect(getcurrent())
         if not self._requests and not self._errors:
             get_hub().loop.run_callback(self._record)
 
@@ -197,7 +219,7 @@ class LoggedRequests:
             recorder.evidence.custom.add(operation)
             outcome = FAILED if errors[operation, life] > 0 else OK
             record_request(operation, took_ns, return_ns, outcome, late_ns)
-            count_request(life, operation, outcome)
+            count_foreign_request(life, operation, outcome, took_ns or 0, return_ns)
             errors[operation, life] -= 1
 
 

@@ -4,7 +4,7 @@ import sys
 import time
 import traceback
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -23,12 +23,23 @@ from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
-from swarmproof.load.locust_adapter.users import is_between_tasks, pacing_s, unwrap_on_stop, wrap_on_stop
+from swarmproof.load.locust_adapter.users import (
+    WAITING,
+    is_between_tasks,
+    pacing_s,
+    state_of,
+    unwrap_on_stop,
+    wrap_on_stop,
+)
 from swarmproof.load.locust_adapter.visits.slots import Slot, VisitOver, is_visitor
 from swarmproof.records.measurements.evidence import TEXT_KEPT
-from swarmproof.records.measurements.load_account import EndCause, UserEnd
+from swarmproof.records.measurements.load_account import MAX_TASK_NAMES, OTHER_TASKS, EndCause, UserEnd
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.user_life import USER_LIFE, TaskRuns, UserLife, life_of
+from swarmproof.records.service.class_service import ProcessService
+from swarmproof.records.service.interruptions import InterruptionEnd
+from swarmproof.records.service.task_runs import TaskRuns
+from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.user_life import LANE, USER_LIFE, UserLife, life_of
 
 #: A logged message can differ for each visit, so only this many are kept.
 _MAX_VISIT_ERRORS: Final = 20
@@ -47,6 +58,7 @@ class UserCensus:
         self._running: Counter[str] = Counter()
         self._task_runs: dict[str, defaultdict[str, TaskRuns]] = {}
         self._listed_classes: set[str] = set()
+        self._service = ProcessService()
         self._next_second = 0
         #: The classes with a `Load`, whose users are asked for when the scheduler starts them.
         self._with_load: set[str] = set()
@@ -57,9 +69,10 @@ class UserCensus:
         if not self._is_installed:
             self._is_installed = True
             inherit(USER_LIFE)
+            inherit(LANE)
             count_tasks(self._list_tasks, note_end)
             watch_users(self._environment.runner, self._on_asked, self._on_user_start)
-        Slot.observer = _VisitCensus()
+        Slot.observer, self._service = _VisitCensus(), ProcessService()
         self._asked = {user_class.__name__: 0 for user_class in self._environment.user_classes}
         self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
         self._is_loading, self._next_second, self._kept_ended = True, _this_second(), Counter()
@@ -79,17 +92,17 @@ class UserCensus:
         """Return how many users have just ended by themselves, so that gevent has not called their links yet."""
         return (self._running & Counter(self._asked)) - Counter(self._environment.runner.user_classes_count)
 
-    def report(self) -> None:
-        """Pass the counts since the last call to the recorder."""
+    def report(self) -> Iterator[None]:
+        """Pass the counts since the last call to the recorder, in parts (see `time_slices`)."""
+        yield from self._service.report(recorder.evidence, recorder.process, time.monotonic_ns())
         self._count_users(_this_second())
         for class_name, tasks in self._task_runs.items():
-            for name, runs in tasks.items():
-                if runs.count:
-                    recorder.evidence.load.classes[class_name].count_task(task_name(name), runs.count)
-                    runs.count = 0
+            for number, (name, runs) in enumerate(tasks.items()):
+                _report_task(class_name, task_name(name) if number < MAX_TASK_NAMES else OTHER_TASKS, runs)
 
     def stopping(self) -> None:
         self._count_users(_this_second() + 1)
+        self._service.stop(time.monotonic_ns())
         for greenlet in self._environment.runner.user_greenlets if self._is_loading else ():
             if (life := life_of(greenlet)) and life.tasks == 1 and is_between_tasks(greenlet):
                 recorder.evidence.load.classes[life.class_name].in_first_think_time += 1
@@ -115,8 +128,9 @@ class UserCensus:
         if not self._is_loading or is_visitor(user):
             return
         class_name = type(user).__name__
-        life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(TaskRuns)))
-        setattr(user.greenlet, USER_LIFE, life)
+        service = UserService(self._service.of_class(class_name), partial(_is_asleep, user))
+        life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(TaskRuns)), service)
+        vars(user.greenlet).update({USER_LIFE: life, LANE: None})  # another user's task may have started it
         user.greenlet.rawlink(partial(self._on_user_end, user, life))
         wrap_on_stop(user, partial(_note_end_and_stop, user))
         if class_name in self._with_load:
@@ -128,6 +142,7 @@ class UserCensus:
 
     def _on_user_end(self, user: Any, life: UserLife, greenlet: Any) -> None:
         unwrap_on_stop(user)  # its reference cycle would keep the user's sockets open
+        life.service.close(time.monotonic_ns())
         class_name = life.class_name
         if not self._is_loading or life.task_runs is not self._task_runs.get(class_name):  # of an earlier test
             return
@@ -141,10 +156,19 @@ class UserCensus:
             if gate.is_retiring or not gate.keeps_think_time:  # a rate adds another user when it needs one
                 self._asked[class_name] -= 1
                 self._just_left[class_name] += 1
+        self._end_interruptions(life, has_ended_itself=has_ended_itself)
         if has_ended_itself:
             end = life.end or _end_of(user, life, greenlet.exception)
             recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
             self.on_end(class_name)
+
+    def _end_interruptions(self, life: UserLife, *, has_ended_itself: bool) -> None:
+        """Those of a user that the end of the load has stopped remain open."""
+        scheduler = getattr(self._environment, "scheduler", None)
+        if has_ended_itself and not life.lacks_row:
+            life.service.leave(InterruptionEnd.STOPPED, time.monotonic_ns())
+        elif scheduler is None or not scheduler.is_past_end:
+            life.service.leave(InterruptionEnd.EXCUSED, time.monotonic_ns())
 
     def _list_tasks(self, user: Any) -> None:
         """The tasks are read when the first one begins, because `on_start` can choose them."""
@@ -181,12 +205,30 @@ class _VisitCensus:
         return has_pending_check(greenlet)
 
 
+def _report_task(class_name: str, name: str, runs: TaskRuns) -> None:
+    account, (begun, seconds) = recorder.evidence.load.classes[class_name], runs.take()
+    if begun:
+        account.count_task(name, begun)
+    for second, ended in seconds.items():
+        recorder.tasks.append([name, second, ended.ends, ended.packed_durations()])
+        for end, count in enumerate(ended.ends):
+            account.task_ends[name][end] += count
+
+
+def _is_asleep(user: Any) -> bool:
+    """The engine's users are always in the waiting state."""
+    return state_of(user) == WAITING and getattr(user, "engine_connection", None) is None
+
+
 def note_end(user: Any) -> None:
     """Note why a user stops. Call it while the exception that stops the user is handled, before any `on_stop`."""
     life, error = life_of(user.greenlet), sys.exception()
     is_stop = isinstance(error, StopUser | StopTest | GreenletExit) and not isinstance(error, VisitOver)
+    is_part = getattr(user, "lane_greenlet", None) is not None or is_visitor(user)  # the user or slot may go on
+    if life is not None and is_stop and not is_part:
+        life.service.close(time.monotonic_ns())
     if life is not None and life.end is None and is_stop:
-        life.end = _end_of(user, life, error)
+        life.end, life.lacks_row = _end_of(user, life, error), isinstance(error, StopIteration)
         if life.tasks and isinstance(error, StopIteration):
             recorder.evidence.load.classes[life.class_name].without_row += 1
 

@@ -68,7 +68,7 @@ class Loading:
         yield from recorder.metrics.parts()
         yield
         self._destinations.report(recorder.evidence)
-        self.census.report()
+        yield from self.census.report()
         self._write()
         yield
         self._add_up()

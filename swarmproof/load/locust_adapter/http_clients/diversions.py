@@ -5,11 +5,6 @@ from typing import Any
 from urllib.parse import urljoin, urlsplit
 
 
-class Diversions:
-    #: Only the checks of invariants use them, so other scripts are spared the cost.
-    are_counted = False
-
-
 @functools.lru_cache(maxsize=1024)
 def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
     """Return the path of the URL `reached`, or "" if it belongs to the URL `asked`.
@@ -31,6 +26,8 @@ def diversion_of(asked: object, response: Any) -> str:
     """The same for the `url` and `response` of a `request` event, whether or not the client followed the redirect."""
     try:
         is_unfollowed = 300 <= response.status_code < 400
+        if not is_unfollowed and getattr(response, "history", None) == []:
+            return ""
         if not asked:
             asked = (response.history or [response])[0].url
         reached = str(response.headers.get("location") or "" if is_unfollowed else response.request.url)

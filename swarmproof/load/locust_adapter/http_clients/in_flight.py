@@ -39,7 +39,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.stream_life import leave_all, never_began
-from swarmproof.records.tracking.user_life import USER_LIFE, count_request, life_of
+from swarmproof.records.tracking.user_life import USER_LIFE, count_foreign_request, life_of
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
 _LEAST_TIME_NS = 1_000
@@ -107,8 +107,9 @@ def _cancel(greenlet: Any) -> None:
         operation = request.operation()
         recorder.evidence.heard.add(operation)
         due_ns = request.call_ns - note_request(greenlet, request.call_ns)
-        count_request(life_of(greenlet), operation, CANCELLED)
-        recorder.latency.cancelled(operation, due_ns, request.call_ns, time.monotonic_ns())
+        now_ns = time.monotonic_ns()
+        count_foreign_request(life_of(greenlet), operation, CANCELLED, now_ns - request.call_ns, now_ns)
+        recorder.latency.cancelled(operation, due_ns, request.call_ns, now_ns)
 
 
 def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
@@ -261,12 +262,12 @@ def record_request(
 ) -> None:
     """Record a request of a client that does not record its own.
 
-    A caller outside the request's greenlet passes `late_ns`, the lateness of its task, and calls `count_request`.
+    A caller outside the request's greenlet passes `late_ns`, the lateness of its task, and counts it for its user.
     """
     greenlet = getcurrent()
     if late_ns is None:
         late_ns = take_lateness_ns(greenlet, took_ns, return_ns) if hasattr(greenlet, TASK_PART) else 0
-        count_request(getattr(greenlet, USER_LIFE, None), operation, outcome)
+        count_foreign_request(getattr(greenlet, USER_LIFE, None), operation, outcome, took_ns or 0, return_ns)
     recorder.evidence.heard.add(operation)
     greenlet.last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None or took_ns < _LEAST_TIME_NS:

@@ -152,7 +152,7 @@ class Slot:
         if slot_life is not None:
             slot_life.tasks += 1
             recorder.evidence.load.classes[slot_life.class_name].visits += 1
-            state[USER_LIFE] = UserLife(slot_life.class_name, slot_life.task_runs)
+            state[USER_LIFE] = UserLife(slot_life.class_name, slot_life.task_runs, slot_life.service)
         try:
             if (visitor := self._new_visitor()) is None:
                 return 0.0
@@ -169,6 +169,8 @@ class Slot:
             if visitor is not None:
                 unwrap_on_stop(visitor)
                 visit.leftovers.remove(visitor)
+            if slot_life is not None:
+                slot_life.service.stop_listening(monotonic_ns())
             state[USER_LIFE], state[TASK_PART], self.last_visit_ns = slot_life, None, monotonic_ns()
             gate.end_task(is_cut_off=self._is_killed and not visit.is_complete)
 
@@ -197,6 +199,8 @@ class Slot:
     def _on_stop(self, on_stop: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         if isinstance(error := sys.exception(), StopUser | StopTest | GreenletExit):  # a task may also call it
             self._note_stop(self.visitor, error)
+        if self._is_killed and (life := life_of(getcurrent())):
+            life.service.close(monotonic_ns())
         return on_stop(*arguments, **named)
 
     def _note_stop(self, visitor: Any, error: BaseException | None) -> None:

@@ -52,9 +52,8 @@ class _ReaderRecording(Recording):
     def _ignore(self, *_: Any, **__: Any) -> None:
         pass
 
-    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = note_listening = resends = (
-        _ignore
-    )
+    connection_attempt = interrupted = violation = stray = goes_one_way = note_unchecked = resends = _ignore
+    note_listening = stop_listening = _ignore
 
 
 def _read_error(message: str, failure: RequestFailure) -> ReadError:

@@ -1,0 +1,70 @@
+"""Decides when a reply or a push is overdue, from the earlier ones."""
+
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+from swarmproof.core.units import NS_PER_S
+
+#: No shorter wait is an interruption, since users are counted by the second. Messages that end sooner are one burst.
+LONG_NS: Final = NS_PER_S
+#: A wait is overdue at this multiple of the longest earlier one, and so many earlier ones make a history. After 20
+#: gaps of a Poisson process, about one in 1,800 is overdue.
+HISTORY: Final = 3
+
+
+def overdue_after_ns(usual_ns: int) -> int:
+    return max(LONG_NS, HISTORY * usual_ns)
+
+
+class Stream(Protocol):
+    #: Whether the script waits for it. Otherwise messages may have arrived that it has not read yet.
+    is_awaited: bool
+
+
+@dataclass(slots=True)
+class Rhythm:
+    """The pushes of one route to one user. Time counts only while the user listens."""
+
+    name: str
+    last_ns: int
+    #: The longest ordinary gap, and the sum of the gaps until the pushes were regular.
+    usual_ns: int = 0
+    history_ns: int = 0
+    is_regular: bool = False
+    #: Since when the user has not been listening, and for how long it had not before that since `last_ns`.
+    paused_ns: int = 0
+    excused_ns: int = 0
+    #: What the user must listen to again to end the pause; None for any push.
+    topic: object = None
+    #: The streamed response that brings them, if any.
+    stream: Stream | None = None
+    #: The latest silence that ended by itself, without a failure or a new connection.
+    lull_ns: int = 0
+
+    def silence_ns(self, now_ns: int) -> int:
+        return (self.paused_ns or now_ns) - self.last_ns - self.excused_ns
+
+    def is_overdue(self, now_ns: int) -> bool:
+        return self.is_regular and self.silence_ns(now_ns) > overdue_after_ns(self.usual_ns)
+
+    @property
+    def is_up_to_date(self) -> bool:
+        return self.stream is None or self.stream.is_awaited
+
+    def learn(self, gap_ns: int) -> None:
+        self.usual_ns = max(self.usual_ns, gap_ns)
+        if not self.is_regular:
+            self.history_ns += gap_ns
+            self.is_regular = self.history_ns >= LONG_NS and self.history_ns > (HISTORY - 1) * self.usual_ns
+
+    def learn_lull(self, silence_ns: int) -> None:
+        """One lull may be a fault, but a second one shows that the pushes come in phases."""
+        self.usual_ns, self.lull_ns = max(self.usual_ns, min(self.lull_ns, silence_ns)), silence_ns
+
+    def pause(self, at_ns: int, topic: object) -> None:
+        self.paused_ns, self.topic, self.stream = self.paused_ns or max(at_ns, self.last_ns), topic, None
+
+    def resume(self, at_ns: int) -> None:
+        if self.paused_ns:
+            self.excused_ns += at_ns - self.paused_ns
+            self.paused_ns = 0

@@ -1,0 +1,413 @@
+"""Follows whether one user is being served, and turns the periods in which it is not into `Interruption`s.
+
+Each route is followed separately, because a user's pages may work while its orders fail, and its pings may go on after
+its ticks have stopped. Nothing here reads a clock or knows of faults.
+"""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from typing import Final
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.records.service.class_service import ClassService
+from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.rhythm import HISTORY, LONG_NS, Rhythm, Stream, overdue_after_ns
+from swarmproof.records.service.routes import NEW_PAGES, route_of
+
+#: Names with ids would otherwise fill the memory of each user. Further ones only take the slower path.
+_MAX_WORKING: Final = 64
+
+_FAILURE: Final = InterruptionKind.FAILURE
+_WAIT: Final = InterruptionKind.WAIT
+_PUSH: Final = InterruptionKind.PUSH
+_REDIRECT: Final = InterruptionKind.REDIRECT
+#: A user has at most one open interruption of each kind and route.
+_Key = tuple[InterruptionKind, str]
+_CONNECTION: Final = (InterruptionKind.CONNECTION, "")
+
+
+@dataclass(slots=True)
+class _Replies:
+    """The successes of one route. The limit of request names bounds the number of routes."""
+
+    #: How many in a row have taken an ordinary time, and how long the slow one before them took.
+    ordinary: int = 0
+    slow_ns: int = 0
+    #: Where the latest one led, and where they had led before an open redirect. "" is the requested page.
+    destination: str | None = None
+    usual_destination: str = ""
+
+
+class UserService:
+    """For a reply within `LONG_NS` whose name is in `working`, a client may set `served_ns` and skip `note_reply`."""
+
+    __slots__ = (
+        "_closed_ns",
+        "_connected_ns",
+        "_counted_s",
+        "_destination",
+        "_failed_ns",
+        "_gap_ns",
+        "_gaps",
+        "_idle_since_ns",
+        "_name",
+        "_noticed_s",
+        "_open",
+        "_replies",
+        "_rhythms",
+        "_seen_ns",
+        "_shared",
+        "_was_asleep",
+        "empty_tasks",
+        "has_one_route",
+        "is_asleep",
+        "served_ns",
+        "tried_ns",
+        "working",
+    )
+
+    def __init__(self, shared: ClassService, is_asleep: Callable[[], bool] = bool) -> None:
+        self._shared = shared
+        self.is_asleep = is_asleep
+        #: The latest successful reply or push, and the latest other sign that the user sends or listens.
+        self.served_ns = self.tried_ns = 0
+        self.working: set[str] = set()
+        #: The tasks that have sent nothing since `active_ns`.
+        self.empty_tasks = 0
+        #: Whether any reply ends the failures of all names. The engine does not know the names in a batch.
+        self.has_one_route = False
+        self._replies: dict[str, _Replies] = {}
+        self._rhythms: dict[str, Rhythm] = {}
+        self._open: dict[_Key, Interruption] = {}
+        self._destination = ""
+        self._noticed_s: float | None = None
+        self._closed_ns = self._connected_ns = self._failed_ns = self._idle_since_ns = self._counted_s = 0
+        self._was_asleep = False
+        #: The value of `served_ns` at the latest report, how often it has changed, and its longest ordinary step.
+        self._seen_ns = self._gaps = self._gap_ns = 0
+        #: One of the requests or pushes that have served it.
+        self._name = ""
+
+    @classmethod
+    def unrecorded(cls) -> "UserService":
+        """Return one that keeps no interruptions, for a client outside a recorded load."""
+        service = cls(ClassService(""))
+        service.close(1)
+        return service
+
+    @property
+    def active_ns(self) -> int:
+        return max(self.served_ns, self.tried_ns)
+
+    @property
+    def is_closed(self) -> bool:
+        return bool(self._closed_ns)
+
+    @property
+    def is_disconnected(self) -> bool:
+        return _CONNECTION in self._open
+
+    # -- requests --------------------------------------------------------------------------------------------------
+
+    def note_reply(self, name: str, call_ns: int, return_ns: int) -> None:
+        """A request has succeeded."""
+        if return_ns - call_ns < LONG_NS and name in self.working:
+            self.served_ns = return_ns
+            return
+        if self._closed_ns:
+            if not self._shared.name:
+                self._trust(name)
+            return
+        self._wake(return_ns)
+        route, self._name = self._route(name), name
+        replies = self._replies.get(route) or self._replies.setdefault(route, _Replies())
+        if self._note_wait(name, call_ns, return_ns):
+            replies.ordinary, replies.slow_ns = 0, return_ns - call_ns
+        else:
+            self._learn(route, replies, return_ns - call_ns)
+        if self._open:
+            self._resume(route, return_ns)
+        destination, self._destination = self._destination, ""
+        if destination or replies.destination != "":
+            self._follow(name, replies, destination, call_ns, return_ns)
+        self.served_ns = return_ns
+        if replies.ordinary >= HISTORY and not destination:
+            self._trust(name)
+
+    def note_redirect(self, name: str, path: str) -> str:
+        """The reply that is noted next led to this unrelated page. Returns the destination to count it under."""
+        self.working.discard(name)
+        destination = self._shared.fold_destination(route_of(name), route_of(path))
+        self._destination = "" if destination == NEW_PAGES else destination
+        return destination
+
+    def note_failure(self, name: str, call_ns: int, return_ns: int) -> None:
+        """A request or a push has failed."""
+        route = self._route(name)
+        self._fail((_FAILURE, route), name, call_ns, return_ns, route in self._replies or route in self._rhythms)
+
+    def note_cancelled(self, name: str, call_ns: int, at_ns: int) -> None:
+        """A request was abandoned, usually because the user is stopped."""
+        if not self._closed_ns:
+            self.note_activity(at_ns)
+            self._note_wait(name, call_ns, at_ns)
+
+    def note_auxiliary(self, name: str, at_ns: int) -> None:
+        """Something has succeeded that is no service, such as a subscription, a ping or a message without a reply."""
+        if not self._closed_ns:
+            self.note_activity(at_ns)
+            if not self.has_one_route:
+                self._replies.setdefault(route := route_of(name), _Replies())
+                self._end((_FAILURE, route), at_ns)
+
+    def note_activity(self, at_ns: int) -> None:
+        if not self._closed_ns:
+            self._wake(at_ns)
+            self.tried_ns = at_ns
+
+    def note_empty_task(self, at_ns: int) -> None:
+        if not self.empty_tasks:
+            self._idle_since_ns = self.active_ns or at_ns
+            self.working.clear()
+        self.empty_tasks += 1
+
+    def _wake(self, at_ns: int) -> None:
+        shared = self._shared
+        if not (self.served_ns or self.tried_ns):
+            shared.active_users += 1
+            shared.watched.add(self)
+        if self.empty_tasks:
+            self.empty_tasks, shared.longest_idle_ns = 0, max(shared.longest_idle_ns, at_ns - self._idle_since_ns)
+
+    def _route(self, name: str) -> str:
+        return "" if self.has_one_route else route_of(name)
+
+    def _trust(self, name: str) -> None:
+        if len(self.working) < _MAX_WORKING:
+            self.working.add(name)
+
+    def _learn(self, route: str, replies: _Replies, took_ns: int) -> None:
+        """After a slow reply, further ones are usual for this user only, and only until quick ones are back."""
+        usual_ns = self._shared.usual_ns.get(route, took_ns)
+        if took_ns > overdue_after_ns(usual_ns):
+            replies.ordinary, replies.slow_ns = 0, max(replies.slow_ns, took_ns)
+            self.working.clear()
+            return
+        self._shared.usual_ns[route] = max(usual_ns, took_ns)
+        replies.ordinary += HISTORY if self.has_one_route else 1
+        if replies.ordinary >= HISTORY:
+            replies.slow_ns = 0
+
+    def _note_wait(self, name: str, call_ns: int, until_ns: int) -> bool:
+        """Open an interruption if the request was overdue, and return whether it was."""
+        if until_ns - call_ns < LONG_NS or (route := self._route(name)) not in self._shared.usual_ns:
+            return False
+        replies = self._replies.get(route) or _Replies()
+        usual_ns = max(self._shared.usual_ns[route], replies.slow_ns)
+        if (overdue_ns := call_ns + overdue_after_ns(usual_ns)) >= until_ns:
+            return False
+        row = self._extend((_WAIT, route), name, call_ns, overdue_ns, replies.ordinary >= HISTORY)
+        row.last_s, row.usual_s = until_ns / NS_PER_S, usual_ns / NS_PER_S
+        return True
+
+    def _fail(self, key: _Key, name: str, call_ns: int, return_ns: int, was_regular: bool) -> None:
+        if not self._closed_ns:
+            self.note_activity(return_ns)
+            self._extend(key, name, call_ns, return_ns, was_regular).failures += 1
+            if was_regular:
+                self._failed_ns = return_ns
+
+    def _resume(self, route: str, at_ns: int) -> None:
+        self._count_unserved(at_ns)
+        for row in self._open.values():
+            if row.resumed_s is None and row.kind is not _PUSH:
+                row.resumed_s = max(at_ns / NS_PER_S, row.last_s)
+        for key in ((_FAILURE, route), (_WAIT, route), _CONNECTION):
+            self._end(key, at_ns)
+
+    def _follow(self, name: str, replies: _Replies, destination: str, call_ns: int, return_ns: int) -> None:
+        """Compare where a request has led with where the previous one did."""
+        route, previous, replies.destination = self._route(name), replies.destination, destination
+        key, first = (_REDIRECT, route), self._shared.first_destinations.setdefault(route, destination)
+        if key not in self._open:
+            replies.usual_destination = first if previous is None else previous
+        elif destination != previous:
+            self._end(key, return_ns)
+        if destination and destination != replies.usual_destination:
+            row = self._extend(key, name, call_ns, return_ns, previous is not None)
+            row.destination, row.failures = destination, row.failures + 1
+
+    # -- connections and pushes ------------------------------------------------------------------------------------
+
+    def note_connection(self, at_ns: int) -> None:
+        if not self._closed_ns:
+            self._connected_ns = at_ns
+            self.listen(at_ns)
+            self._end(_CONNECTION, at_ns)
+
+    def note_connection_failure(self, name: str, began_ns: int, at_ns: int) -> None:
+        self._fail(_CONNECTION, name, began_ns, at_ns, bool(self.served_ns or self._connected_ns))
+
+    def note_push(self, name: str, at_ns: int) -> None:
+        """A push, or an event of a stream, has arrived."""
+        if self._closed_ns:
+            return
+        route = route_of(name)
+        rhythm = self._rhythms.get(route) or self._new_rhythm(name, at_ns)
+        is_ordinary = rhythm.is_regular and at_ns - rhythm.last_ns <= rhythm.usual_ns
+        if not is_ordinary or self._open or self.empty_tasks:
+            self._wake(at_ns)
+            self._name = name
+            self._note_gap(route, rhythm, at_ns)
+            if rhythm.stream is None:  # the head of its response has ended them
+                self._end((_FAILURE, route), at_ns)
+                self._end(_CONNECTION, at_ns)
+        self.served_ns = rhythm.last_ns = at_ns
+        rhythm.paused_ns = rhythm.excused_ns = 0
+
+    def listen(self, at_ns: int, topic: str | None = None) -> None:
+        """The script waits for the pushes of this topic, or for any."""
+        self.note_activity(at_ns)
+        for rhythm in self._rhythms.values():
+            if rhythm.topic is not Stream and (topic is None or rhythm.topic in (None, topic)):
+                rhythm.resume(at_ns)
+
+    def stop_listening(self, at_ns: int, names: Collection[str] | None = None, topic: str | None = None) -> None:
+        """The script expects no more pushes of these names, or of any, until it listens to `topic` again."""
+        routes = None if names is None else set(map(route_of, names))
+        for route, rhythm in self._rhythms.items():
+            if rhythm.topic is not Stream and (routes is None or route in routes) and not self._closed_ns:
+                rhythm.pause(at_ns, topic)
+
+    def read_stream(self, name: str, stream: Stream, at_ns: int) -> None:
+        if not self._closed_ns:
+            rhythm = self._rhythms.get(route_of(name)) or self._new_rhythm(name, at_ns)
+            rhythm.resume(at_ns)
+            rhythm.stream, rhythm.topic, self._connected_ns = stream, Stream, at_ns
+
+    def leave_stream(self, name: str, stream: Stream, at_ns: int) -> None:
+        rhythm = self._rhythms.get(route_of(name))
+        if rhythm is not None and rhythm.stream in (stream, None) and not self._closed_ns:
+            rhythm.pause(at_ns, Stream)
+
+    def _new_rhythm(self, name: str, at_ns: int) -> Rhythm:
+        return self._rhythms.setdefault(route_of(name), Rhythm(name, at_ns))
+
+    def _note_gap(self, route: str, rhythm: Rhythm, at_ns: int) -> None:
+        if rhythm.is_overdue(at_ns):
+            self._note_silence(route, rhythm, at_ns)
+        if (row := self._open.get((_PUSH, route))) is None:
+            if self._failed_ns <= rhythm.last_ns or rhythm.is_regular:
+                rhythm.learn(rhythm.silence_ns(at_ns))
+        elif row.resumed_s is None:
+            self._count_unserved(at_ns)
+            row.resumed_s = at_ns / NS_PER_S
+            if self._connected_ns > max(rhythm.last_ns, at_ns - overdue_after_ns(rhythm.usual_ns)):
+                # They came as soon as it had reconnected, which it may have put off for a think time.
+                row.last_s = max(row.first_s, self._failed_ns / NS_PER_S)
+            row.last_s = min(row.last_s, row.resumed_s)
+        elif at_ns - (resumed_ns := int(row.resumed_s * NS_PER_S)) >= LONG_NS:
+            if max(self._failed_ns, self._connected_ns) + rhythm.usual_ns < row.first_s * NS_PER_S:
+                rhythm.learn_lull(resumed_ns - int(row.first_s * NS_PER_S))
+            self._end((_PUSH, route), resumed_ns)
+
+    def _note_silence(self, route: str, rhythm: Rhythm, now_ns: int) -> None:
+        overdue_ns = rhythm.last_ns + rhythm.excused_ns + overdue_after_ns(rhythm.usual_ns)
+        is_new = (_PUSH, route) not in self._open
+        row = self._extend((_PUSH, route), rhythm.name, rhythm.last_ns + rhythm.usual_ns, overdue_ns, True)
+        row.last_s = ((rhythm.paused_ns or now_ns) - rhythm.usual_ns) / NS_PER_S
+        if is_new:
+            row.served_s, row.usual_s = rhythm.last_ns / NS_PER_S, rhythm.usual_ns / NS_PER_S
+
+    # -- interruptions ---------------------------------------------------------------------------------------------
+
+    def _extend(self, key: _Key, name: str, first_ns: int, at_ns: int, was_regular: bool) -> Interruption:
+        """Return the open interruption, or a new one, which has lasted until `at_ns`."""
+        at_s = at_ns / NS_PER_S
+        self.working.clear()
+        if (row := self._open.get(key)) is None:
+            noticed_s = max(at_s, self._noticed_s or at_s)  # in order, so that one of them is the user's first
+            times = first_ns / NS_PER_S, noticed_s, at_s, at_s
+            row = self._open[key] = Interruption(self._shared.name, key[0], name, InterruptionEnd.OPEN, *times)
+            row.served_s, row.was_regular = self.served_ns / NS_PER_S or None, was_regular
+            row.previous_s, self._noticed_s = self._noticed_s, noticed_s
+        elif row.resumed_s is not None:
+            row.resumed_s, row.has_relapsed = None, True
+        row.last_s = max(row.last_s, at_s)
+        return row
+
+    def _end(self, key: _Key, at_ns: int) -> None:
+        if (row := self._open.get(key)) is not None:
+            self._count_unserved(at_ns)
+            del self._open[key]
+            row.ending, row.end_s = InterruptionEnd.SERVED, max(at_ns / NS_PER_S, row.last_s)
+            row.resumed_s, row.activity, row.is_primary = row.resumed_s or row.end_s, Activity.BUSY, False
+            self._shared.ended.add(row)
+
+    def _count_unserved(self, until_ns: int) -> None:
+        """Count the user for the seconds that have ended while it was unserved, also if that shows only now."""
+        until_s = until_ns // NS_PER_S
+        if until_s > self._counted_s and (
+            begins := [row.first_s for row in self._open.values() if row.leaves_unserved]
+        ):
+            for second in range(max(self._counted_s, int(min(begins))), until_s):
+                self._shared.unserved[second] += 1
+            self._counted_s = until_s
+
+    def open_interruptions(self, now_ns: int) -> Collection[Interruption]:
+        """Bring the open interruptions up to date, and return them. They change when the user next runs."""
+        now_ns = self._closed_ns or now_ns
+        if self.served_ns != self._seen_ns:
+            if self._seen_ns > max(self._failed_ns, (self._noticed_s or 0) * NS_PER_S):
+                self._gaps, self._gap_ns = self._gaps + 1, max(self._gap_ns, self.served_ns - self._seen_ns)
+            self._seen_ns = self.served_ns
+        for route, rhythm in self._rhythms.items():
+            if now_ns - rhythm.last_ns > LONG_NS and rhythm.is_overdue(now_ns) and rhythm.is_up_to_date:
+                self._note_silence(route, rhythm, now_ns)
+        if not self._open:
+            if self._closed_ns:
+                self._shared.watched.discard(self)
+            return ()
+        self._count_unserved(now_ns + NS_PER_S * bool(self._closed_ns and self._shared.stopped_ns))
+        rows = self._open.values()
+        primary = max(rows, key=lambda row: (row.leaves_unserved, row.was_regular, row.last_s))
+        activity = self._activity()
+        for (kind, route), row in self._open.items():
+            row.end_s, row.is_primary, row.activity = max(now_ns / NS_PER_S, row.last_s), row is primary, activity
+            if kind is _PUSH:  # being stopped also ends its listening
+                has_left = 0 < self._rhythms[route].paused_ns < now_ns - LONG_NS
+                row.activity = Activity.ASLEEP if has_left else Activity.WAITING
+        return rows
+
+    def _activity(self) -> Activity:
+        if any(row.kind is _WAIT and row.resumed_s is None for row in self._open.values()):
+            return Activity.WAITING
+        if self.empty_tasks:
+            return Activity.IDLE
+        return Activity.ASLEEP if self._was_asleep or self.is_asleep() else Activity.BUSY
+
+    def close(self, at_ns: int) -> None:
+        """The user begins to stop. What `on_stop` sends does not show whether it was served."""
+        if not self._closed_ns:
+            self._closed_ns, self._was_asleep, self.is_asleep = at_ns, self.is_asleep(), bool
+            self.working.clear()
+            self._note_final_silence()
+
+    def _note_final_silence(self) -> None:
+        overdue_ns = self.served_ns + overdue_after_ns(self._gap_ns)
+        if self._gaps < HISTORY - 1 or overdue_ns >= self._closed_ns or self.has_one_route:
+            return
+        is_explained = any(row.leaves_unserved for row in self.open_interruptions(self._closed_ns))
+        if not is_explained and self._activity() is not Activity.ASLEEP:
+            row = self._extend((InterruptionKind.SILENCE, ""), self._name, self.served_ns, overdue_ns, True)
+            row.last_s, row.usual_s = (self._closed_ns - self._gap_ns) / NS_PER_S, self._gap_ns / NS_PER_S
+            self._shared.watched.add(self)
+
+    def leave(self, ending: InterruptionEnd, at_ns: int) -> None:
+        """The user has ended before the load."""
+        self.close(at_ns)
+        for row in self.open_interruptions(at_ns):
+            row.ending = ending
+            self._shared.ended.add(row)
+        self._open.clear()
+        self._rhythms.clear()
