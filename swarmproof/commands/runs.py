@@ -30,7 +30,8 @@ def report_runs(
     if markdown is not None:
         _write(markdown, "\n".join(run_markdown(read_contents(run)) for run in runs), "--markdown")
     if as_json:
-        printer.write(json.dumps(trend_of([read_contents(run) for run in runs]).to_json(), indent=2) + "\n")
+        trend = trend_of([read_contents(run) for run in runs], with_changes=True)
+        printer.write(json.dumps(trend.to_json(), indent=2) + "\n")
         return
     if len(runs) == 1 and html is None:
         contents = read_contents(runs[0])

@@ -40,6 +40,7 @@ from swarmproof.records.run_directory import (
 from swarmproof.records.storage.damage import needs_cross_check, open_salvaged
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.salvage import SalvagedRun
+from swarmproof.report.changes.table import ChangeTable, change_table
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
@@ -87,8 +88,7 @@ class Contents:
     #: All response times, if `latency` leaves out a warm-up.
     with_warm_up: LatencyStore | None = field(default=None, init=False)
     failure_examples: list[Example] = field(default_factory=list, init=False)
-    #: Kept by `topics.clients`, because it takes passes over all latencies and every output asks for it.
-    response_times: str | None = field(default=None, init=False)
+    _changes: ChangeTable | None = field(default=None, init=False)
 
     def use_verdict(self, verdict: Verdict) -> None:
         """Show this verdict in place of the stored one."""
@@ -110,6 +110,13 @@ class Contents:
         """The one result that every output shows."""
         info = self.info
         return result_of(self.stored, [*info.harness_problems, *self.problems], info.load.locust_exit)
+
+    @property
+    def changes(self) -> ChangeTable:
+        """Each request and task by phase. It is kept, because it takes passes over all latencies."""
+        if self._changes is None:
+            self._changes = change_table(self.latency, self.faults)
+        return self._changes
 
     @property
     def raised_calls(self) -> int:

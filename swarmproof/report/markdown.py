@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from swarmproof.core.listing import and_more
+from swarmproof.report.changes.cells import Grid, grid_of
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.gate import FAILED, UNKNOWN, Outcome
@@ -21,7 +22,7 @@ from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
-from swarmproof.report.topics.table import COLUMNS, cells
+from swarmproof.report.topics.table import percentile_table
 from swarmproof.report.wording import encodable
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
@@ -30,19 +31,16 @@ MOST_OPERATIONS: Final = 40
 
 def run_markdown(contents: Contents) -> str:
     """The end of a run: its answers, its tables, and the lines of `--details`."""
-    summaries = sorted(
-        (contents.latency.summary(name) for name in contents.latency.operations()), key=lambda one: -one.count
-    )
-    rows = [cells(one) for one in summaries[:MOST_OPERATIONS]]
-    if len(summaries) > 1:
-        rows.append(cells(contents.latency.summary()))
+    store = contents.latency
+    names = sorted(store.operations(), key=lambda name: -store.summary(name).count)
     metrics = selected(contents.latency.metrics)
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.shown_headline)}",
         fenced(encodable(text) for _, text in summary_lines(summary_of(contents), is_complete=True)),
-        table(COLUMNS, rows),
-        _left_out(len(summaries)),
-        table(*metric_table(metrics)),
+        *_changes(grid_of(contents.changes)),
+        table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
+        _left_out(len(names)),
+        table(*metric_table(metrics, only_supported=True)),
         left_out(contents.latency.metrics, metrics),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
         table(EDIT_COLUMNS, edit_rows(contents.stored)),
@@ -50,6 +48,25 @@ def run_markdown(contents: Contents) -> str:
         *_races(races_of(contents.stored)),
     ]
     return _joined(parts)
+
+
+def _changes(grid: Grid) -> list[str]:
+    if not (grid.phases and grid.lines):
+        return []
+    rows = [
+        [
+            f"{line.name} ({line.tag})" if line.tag else line.name,
+            line.change,
+            *(" → ".join(cell.text for cell in cells) for cells in line.groups),
+        ]
+        for line in grid.lines[:MOST_OPERATIONS]
+    ]
+    return [
+        f"#### What got worse? ({' → '.join(grid.phases)} the faults)",
+        table(["request or task", "largest change", *grid.titles], rows),
+        and_more(len(grid.lines) - MOST_OPERATIONS, after=" in the HTML report"),
+        "#### The whole run",
+    ]
 
 
 def _races(races: Sequence[Race]) -> list[str]:
@@ -109,7 +126,7 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 def plain(text: str) -> str:
     """Figures and our own words; whatever has another sign in it is taken for somebody's text."""
-    return text if re.fullmatch(r"[\w .,/%()+–-]*", text) else inline(text)
+    return text if re.fullmatch(r"[\w .,/%()+×→–-]*", text) else inline(text)
 
 
 def fenced(lines: Iterable[str]) -> str:

@@ -12,7 +12,7 @@ from swarmproof.core.quick_imports import without_collections
 #: The templates that the report of nearly every run needs.
 _TEMPLATES: Final = (
     *("run.html", "base.html", "macros.html", "generator.html", "page.css", "charts.js"),
-    *("first_screen.html", "first_screen.js", "timeline.js", "checks.html"),
+    *("first_screen.html", "first_screen.js", "changes.html", "timeline.js", "checks.html"),
     *("services.html", "targets.html", "ledgers.html", "services.js", "load.html", "load.js"),
 )
 

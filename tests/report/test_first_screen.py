@@ -23,7 +23,7 @@ from swarmproof.report.topics.remarks import Remark
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
 from tests.support.browser import Chromium, chromium, keep, nameless
 
-WIDTH, HEIGHT = 1366, 800
+WIDTH, HEIGHT = 1366, 768
 MARKUP = '<a href="x">a</a><img src=x>'
 
 
@@ -66,14 +66,14 @@ def boxes(page: Page, selector: str) -> list[dict[str, float]]:
 
 
 def show(page: Page, contents: Contents, folder: Path) -> None:
-    """Open the report, whose verdict, five answers, next step and timeline must be on the first screen."""
+    """Open the report, whose verdict, five answers, next step, timeline and changes must be on the first screen."""
     path = folder / "report.html"
     path.write_text(html.render_html(contents), encoding="utf-8")
     page.goto(path.as_uri(), timeout=200_000)
     keep(page, f"report-{folder.name}", whole=False)
     parts = boxes(page, "h1, .lead, .answer, #next, #overview")
     assert len(parts) == 9
-    for box in parts + boxes(page, "#timeline .xtick"):
+    for box in parts + boxes(page, "#timeline .xtick, #changes"):
         assert 0 <= box["top"] < box["bottom"] <= HEIGHT
     assert page.evaluate("document.documentElement.scrollWidth") <= WIDTH
 
@@ -149,7 +149,7 @@ def test_marks_are_drawn_at_their_times(page, loss, tmp_path):
 @pytest.mark.extended
 def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkeypatch):
     contents, long = read_contents(loss[0]), f"{MARKUP} {'W' * 300} {'word ' * 300}"
-    start_ns, summary = contents.start_ns, summary_of(contents)
+    start_ns, summary = contents.start_ns, summary_of(read_contents(loss[0]))
     refuse_from_4_to_7(contents, [f"GET /{number}/{MARKUP * 8}" for number in range(60)])
     contents.facts["title"] = long
     contents.faults = [replace(fault(number, number / 100, start_ns), chosen=MARKUP) for number in range(100, 400)]
@@ -171,6 +171,9 @@ def test_a_crowded_run_fits_and_its_text_stays_text(page, loss, tmp_path, monkey
     expect(page.locator('#timeline .annotation-text:text-is("kill")').first).to_be_visible()
     page.select_option("#operation", index=1)
     assert page.evaluate("Math.max(...timeline.data.find(trace => trace.name === 'succeeded').y)") == 10
+    assert 4 <= page.locator("#changes tbody tr:visible").count() <= 10
+    page.locator("#all-rows").click()
+    expect(page.locator("#changes tbody tr:visible")).to_have_count(60)
     page.locator("#full-text").click()
     assert page.locator(".lead").evaluate("node => node.scrollHeight <= node.clientHeight + 1")
 

@@ -166,7 +166,7 @@ def test_what_faults_cost_is_a_table_and_its_spread_by_kind(tmp_path: Path) -> N
     write_outages(run)
     page = _Page(render_html(read_contents(run)))
     text = page.text
-    assert {"by-request", "by-fault", "by-kind"} <= set(page.ids)
+    assert {"changes", "by-fault", "by-kind"} <= set(page.ids)
     assert "kill n1 at 4.0 s" in text
     assert re.search(r"kill\D+2(0\.5\d s){3}", text), "the history has a gap of 0.5 s"
     run.file("outages.csv").write_text("id,kind,first_ack_s\n1,kill,soon\n2,kill,1e400\n,,,,\x00")
@@ -189,7 +189,7 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
         {"kind": "kill", "chosen": "c", "failed": "", "detection_s": "0.2", "source": "history"},
     ]
     text = _Page(render_html(contents)).text
-    assert "envelope log0000.0" + "–" * 7 in text
+    assert re.search(r"envelope log0000\.0–{5,}[a-z]", text)
     assert re.search(r"envelope log +0 +0 +0 +0\.0( +–){7}\n", "\n".join(line for _, line in report_lines(contents)))
     assert "kill a≤ 0.70 s3kill b0.10 s–" in text
     assert "20.10 s0.15 s0.20 s" in text, "whole seconds are no part of that spread"

@@ -59,7 +59,7 @@ def test_a_fence_is_longer_than_any_within_it(text: str) -> None:
 def test_a_run_is_a_heading_a_table_and_its_lines() -> None:
     text = run_markdown(run_with(NASTY, "GET /", title=NASTY))
     rows = rows_of(text)
-    assert {len(row) for row in rows} == {12}
+    assert {len(row) for row in rows} == {9}  # too few requests for the three highest percentiles
     assert len(rows) == 2 + 3
     assert text.startswith("### <code>GET &#47;a&#124;b ")
     assert "```all``` is well" in text.partition("````text")[2]

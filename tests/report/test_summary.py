@@ -64,15 +64,15 @@ def killed(
 @pytest.mark.parametrize(
     ("during", "ending"),
     [
-        (lambda _: (MS, FAILED), "no success during it"),
-        (lambda at_ns: (114_500 * MS - at_ns, OK), "4.0 s during it"),
-        (lambda _: (241 * MS, OK), "241 ms during it; p50 rose from 64 ms to 241 ms"),
-        (lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK), "70 ms during it, when most requests failed"),
+        (lambda _: (MS, FAILED), "100% failed during the fault"),
+        (lambda at_ns: (114_500 * MS - at_ns, OK), "waits of up to 4.0 s during the fault (64 ms before)"),
+        (lambda _: (241 * MS, OK), "3.8 times slower during the fault (p50 from 64 ms to 241 ms)"),
+        (lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK), "90% failed during the fault"),
     ],
     ids=["refused", "paused", "slow", "mostly refused"],
 )
 def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during, ending):
-    assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"p99 64 ms before the fault, {ending}")
+    assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"GET /: {ending}")
 
 
 @pytest.mark.parametrize(("limits", "shown"), [({}, "yes, but"), ({"fail_ratio": "< 50%"}, "yes")])

@@ -9,7 +9,7 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.measurements.generator_stalls import LONG_STALL_S
-from swarmproof.records.measurements.histogram import merge
+from swarmproof.records.measurements.histogram import merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 
@@ -23,6 +23,7 @@ _LEAST_AT_END_S: Final = 0.05
 #: Seconds at the end of a run that may hold nothing but cancelled requests.
 _END_S: Final = 3
 
+_PERCENTS: Final = (50, 99)
 _TIMES: Final = ("p50", "p99", "max")
 _RATES: Final = ("ok", "failed", "unknown")
 COLUMNS: Final = ("t", *_TIMES, *_RATES)
@@ -51,7 +52,9 @@ def time_axis(whole_run: Timeline, max_points: int, stop: int | None = None) -> 
 class Chart:
     """Builds the series of one timeline. Keep it while the load runs, and it reads only the points that changed."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, only_supported: bool = False) -> None:
+        """With `only_supported`, a percentile is None at a point that has too few requests for it."""
+        self._only_supported = only_supported
         self._points: dict[tuple[int, int], _Point] = {}
 
     def series(self, line: Timeline, axis: range, zero_s: float) -> dict[str, list[float | None]]:
@@ -90,8 +93,13 @@ class Chart:
     def _point(self, line: Timeline, first: int, stop: int) -> _Point:
         times = merge([line.latency.waited(name, first, stop) for name in line.request_names])
         outcomes = line.outcomes(first, stop)
-        times_us = (*times.percentiles_us((50, 99)), times.max_us)
-        return _Point(outcomes, tuple(time_us / 1000 if times.total else None for time_us in times_us))
+        if not times.total:
+            return _Point(outcomes, (None,) * len(_TIMES))
+        percentiles_ms = (
+            time_us / 1000 if supports(times.total, percent) or not self._only_supported else None
+            for percent, time_us in zip(_PERCENTS, times.percentiles_us(_PERCENTS), strict=True)
+        )
+        return _Point(outcomes, (*percentiles_ms, times.max_us / 1000))
 
 
 def periods_cell(periods: Iterable[Period]) -> str:

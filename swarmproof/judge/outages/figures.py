@@ -11,12 +11,13 @@ from typing import Any, Final
 
 import numpy as np
 
-from swarmproof.core.units import NS_PER_S
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages.history import NEVER, Bools, Rows, UserHistory
 from swarmproof.judge.outages.request_timeline import BASELINE_S, Timeline
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import Period, TimesDuring, times_during
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
+from swarmproof.records.measurements.latency import SERVICE
 
 #: Requests are normal again when, for this long, their p99 and share of errors are within `BACK_FACTOR` of the
 #: baseline's. A history is examined in steps of `STEP_NS`, and must have no error at all.
@@ -84,7 +85,7 @@ def figures(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = No
     detection_ns = _first_bad_second_ns(line, first, last)
     _, failed, unknown, _ = line.outcomes(first, stop)
     return {
-        "worst_client_gap_s": float(longest) or None,
+        "worst_client_gap_s": max(float(longest), _longest_wait_s(line, first, stop)) or None,
         "failed": failed,
         "unknown": unknown,
         "delayed": least if least == most else None,
@@ -92,6 +93,18 @@ def figures(line: Timeline, begin_ns: int, end_ns: int, next_ns: int | None = No
         "back_to_baseline_s": since_s(begin_ns, back_ns),
         "lost_operations": missed_requests(line, begin_ns, min(stop if back_ns else last + 1, load_stop) * NS_PER_S),
     }
+
+
+def _longest_wait_s(line: Timeline, first: int, stop: int) -> float:
+    """Return the longest time of a request that ended in these seconds. One that is always slow does not count."""
+    latency, longest_us = line.latency, 0
+    for name in line.request_names:
+        took_us = latency.histogram(name, SERVICE, first, stop).max_us
+        if took_us > max(longest_us, DELAYED_US) and name not in latency.evidence.intervals:
+            before = latency.histogram(name, SERVICE, first - LOOK_FOR_S, first)
+            if before.total and took_us > BACK_FACTOR * before.percentile_us(50):
+                longest_us = took_us
+    return round(longest_us / US_PER_S, 4)
 
 
 def exact_figures(history: UserHistory, begin_ns: int, end_ns: int, last_ns: int, charged: Bools) -> dict[str, Any]:

@@ -87,6 +87,16 @@ def times_during(
     return TimesDuring(merge(possible), merge(certain))
 
 
+def times_after(
+    ended_in: Callable[[int, int], Histogram], periods: Sequence[Period], first: int, stop: int
+) -> Histogram:
+    """Return the times of the requests that ended from second `first` to before `stop`, and certainly met no fault."""
+    calm = set(range(first, stop)) - touched_seconds(periods, first, stop)
+    since_ns = _since_heal_ns(periods, ended_in(first, stop).max_us // US_PER_S, first, stop)
+    early = [ended_in(at_s, at_s + 1).not_above((since_ns[at_s] - NS_PER_S) / 1000) for at_s in calm & since_ns.keys()]
+    return merge([*early, *(ended_in(*stretch) for stretch in joined(calm - since_ns.keys()))])
+
+
 def values_during(
     store: MetricStore, info: MetricInfo, periods: Sequence[Period], whole: tuple[int, int]
 ) -> list[Values]:

@@ -64,6 +64,11 @@ def _shift(indices: Ints) -> Ints:
     return shift
 
 
+def supports(count: int, percent: float) -> bool:
+    """Whether a value lies beyond this percentile of `count` values. The p99 of fewer than 100 is their maximum."""
+    return round(count * min(percent, 100 - percent), 6) >= 100
+
+
 def _empty() -> Ints:
     return np.zeros(0, dtype=np.int64)
 
@@ -121,6 +126,12 @@ class Histogram:
     def above(self, limit_us: float) -> "Histogram":
         """The buckets whose values are all above the limit."""
         return self._with(np.where(lowest_equivalent_us(self.indices) > limit_us, self.counts, 0))
+
+    def not_above(self, limit_us: float) -> "Histogram":
+        """The buckets that `above` leaves out."""
+        values = lowest_equivalent_us(self.indices)
+        kept = values <= limit_us
+        return self if kept.all() else Histogram.of(values[kept], self.counts[kept])
 
     def highest(self, count: int) -> "Histogram":
         """The `count` highest values."""

@@ -2,9 +2,10 @@
 
 import statistics
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
+from swarmproof.report.changes.table import ChangeTable
 from swarmproof.report.comparison.comparing import plan_name, recovery_of, start_time
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import local_time, rate
@@ -38,6 +39,7 @@ class RunRow:
     notes: list[str]
     headline: str = ""
     colour: str = "none"
+    changes: ChangeTable | None = None
 
     @property
     def when(self) -> str:
@@ -65,9 +67,10 @@ _FIGURES: Final[Sequence[tuple[str, str, Callable[[float], str]]]] = (
 )
 
 
-def trend_of(runs: Sequence[Contents]) -> Trend:
+def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
     """Runs without a start time stand first, in the order in which they were named."""
-    rows = sorted((row_of(contents) for contents in runs), key=lambda row: row.start_time or 0.0)
+    rows = [replace(row_of(contents), changes=contents.changes if with_changes else None) for contents in runs]
+    rows.sort(key=lambda row: row.start_time or 0.0)
     return Trend(rows, sentences_of(rows))
 
 

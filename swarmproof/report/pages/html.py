@@ -1,4 +1,4 @@
-"""report.html: one self-contained page, whose first screen has the verdict, the answers and the timeline.
+"""report.html: one page, whose first screen has the verdict, the answers, the timeline and what got worse.
 
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
@@ -9,9 +9,11 @@ from typing import Any
 
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
+from swarmproof.records.measurements.latency import SERVICE
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.comparison.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.numbers import count, local_time, some
@@ -36,7 +38,7 @@ from swarmproof.report.topics.load_account import account_tables, user_series
 from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
 from swarmproof.report.topics.services import service_series, services_section
-from swarmproof.report.topics.table import COLUMNS, latency_tables
+from swarmproof.report.topics.table import names_with_total, percentile_table, sent_late
 from swarmproof.report.wording import operation_line, operation_times
 
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
@@ -65,9 +67,11 @@ def render_html(contents: Contents) -> str:
         data["services"] = service_series(contents.services)
     if metrics := metric_series(contents.latency.metrics, zero_of(contents)):
         data["metrics"] = metrics
+    if contents.changes.has_faults:
+        data["worst"] = next((row.name for row in contents.changes.rows if row.name in data["curves"]), None)
     data["rates"] = rate_series(contents)
     data["users"] = user_series(contents, zero_of(contents))
-    metric_columns, metric_rows = metric_table(contents.latency.metrics.all())
+    metric_columns, metric_rows = metric_table(contents.latency.metrics.all(), only_supported=True)
     remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
     return render(
         "run.html",
@@ -90,8 +94,9 @@ def render_html(contents: Contents) -> str:
         faults_section=faults_section(contents),
         services_section=services_section(contents),
         account=account_tables(contents),
-        columns=COLUMNS,
-        latencies=latency_tables(contents.latency),
+        changes=grid_of(contents.changes),
+        response_times=percentile_table(contents.latency, names_with_total(contents.latency)),
+        service_times=percentile_table(contents.latency, sent_late(contents.latency), SERVICE),
         metric_columns=metric_columns,
         metric_rows=metric_rows,
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],

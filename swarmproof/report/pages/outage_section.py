@@ -8,7 +8,7 @@ from typing import Final
 from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import count, duration
+from swarmproof.report.numbers import count
 from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.stored_verdict import UnplannedOutage
 from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
@@ -23,9 +23,6 @@ _TABLE: Final = (
     ("unknown", "unknown", ""),
     ("delayed", "delayed", ""),
     ("lost_operations", "missed operations", ""),
-    ("p99_before_us", "p99 before", "us"),
-    ("p99_during_us", "p99 during", "us"),
-    ("p99_after_us", "p99 after", "us"),
 )
 #: Figures whose spread over the faults of a kind is drawn.
 _SPREAD: Final = tuple((name, words) for name, words, unit in _TABLE if unit == "s")
@@ -41,7 +38,7 @@ def faults_section(contents: Contents) -> str:
         return ""
     faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
     deploys = {one.id: (deploy_lines(contents, one), deploy_timeline(contents, one)) for one in contents.faults}
-    tables = {"requests": _requests(contents), "outages": _outages(contents), "spread": _spread(contents)}
+    tables = {"unrecovered": _unrecovered(contents), "outages": _outages(contents), "spread": _spread(contents)}
     return render("faults.html", faults=faults, deploys=deploys, **tables)
 
 
@@ -51,18 +48,9 @@ def unplanned_outages(contents: Contents) -> list[UnplannedOutage]:
     return [outage for outage in outages if not outage.is_doubtful and not outage.damaged]
 
 
-def _requests(contents: Contents) -> list[list[str]]:
-    """The liveness check's table of request names, the worst first."""
-    rows = contents.stored.check("liveness").facts.requests
-    return [
-        [
-            row.name,
-            f"{row.outage_s:.2f} s",
-            count(row.failed),
-            {True: "yes", False: "no", None: "unknown"}[row.recovered],
-        ]
-        for row in sorted(rows, key=lambda row: (row.recovered is not False, -row.outage_s))
-    ]
+def _unrecovered(contents: Contents) -> list[str]:
+    """Return the request names that did not recover in time."""
+    return [row.name for row in contents.stored.check("liveness").facts.requests if row.recovered is False]
 
 
 def _healed(contents: Contents, fault: FaultRecord) -> str:
@@ -96,8 +84,6 @@ def _cell(row: dict[str, str], name: str, unit: str) -> str:
     value = _number(row.get(name, ""))
     if value is None:
         return "–"
-    if unit == "us":
-        return duration(value)
     return f"{bound_of(name, row.get('source'))}{value:.2f} s" if unit == "s" else count(round(value))
 
 

@@ -16,7 +16,7 @@ from swarmproof.records.loads.demand import arrivals_until
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.loads.profile import REQUESTS, TASKS, LoadGroup
 from swarmproof.records.measurements.during import TimesDuring, periods_of, times_during
-from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.histogram import Histogram, merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.progress import ProgressLine
@@ -46,7 +46,7 @@ def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
     store, zero_s = contents.with_warm_up or contents.latency, zero_of(contents)
     axis = time_axis(Timeline(store, None), MAX_POINTS)
     names = tracked("charting response times", charted_names(store) if axis else [])
-    return {name or ALL: Chart().series(Timeline(store, name), axis, zero_s) for name in names}
+    return {name or ALL: Chart(only_supported=True).series(Timeline(store, name), axis, zero_s) for name in names}
 
 
 def charted_names(store: LatencyStore) -> list[str | None]:
@@ -138,7 +138,7 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
                 histogram = times_during(ended_in, periods_of(contents.faults, stop), first, stop)
             else:
                 histogram = merge([ended_in(*stretch) for stretch in stretches])
-            if histogram.total:
+            if supports(histogram.total, 50):
                 found[phase] = curve_of(histogram)
         if found:
             curves[name or ALL] = found
@@ -164,7 +164,7 @@ def curve_of(histogram: Histogram | TimesDuring) -> dict[str, list[float]]:
 
     The curve ends where less than one sample would lie above it.
     """
-    reached = [percent for percent in _CURVE if percent < 100 * (1 - 1 / (histogram.total + 1)) or percent <= 50]
+    reached = [percent for percent in _CURVE if supports(histogram.total, max(percent, 50))]
     return {
         "x": [1 / (1 - percent / 100) for percent in reached],
         "ms": [time_us / 1000 for time_us in histogram.percentiles_us(reached)],

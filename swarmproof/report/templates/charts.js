@@ -15,9 +15,10 @@ const span = Object.values(data.series)[0]?.t ?? [];
 const step = span.length > 1 ? span[1] - span[0] : 1;
 const range = data.range;
 
-// The timeline and the percentiles each have a list of request names, and show the same one.
+// The timeline and the percentiles each have a list of request names, and show the one that was chosen last.
+// The percentiles begin with the request that suffered most, since the phases of all together have different mixes.
 const picks = [...document.querySelectorAll("select.operation")];
-let operation = Object.keys(data.series)[0];
+let operation = Object.keys(data.series)[0], curveOperation = data.worst ?? operation;
 const drawings = [];
 const redraw = () => drawings.forEach(draw => draw());
 function show(draw) {
@@ -26,8 +27,9 @@ function show(draw) {
 }
 for (const pick of picks) {
   for (const name of Object.keys(data.series)) pick.add(new Option(name, name));
+  if (pick.closest("#operations")) pick.value = curveOperation;
   pick.addEventListener("change", () => {
-    operation = pick.value;
+    operation = curveOperation = pick.value;
     for (const other of picks) other.value = operation;
     redraw();
   });
@@ -56,6 +58,9 @@ function layout(extra) {
 }
 const line = (x, y, name, colour, more) => ({x, y, name, mode: "lines+markers", marker: {size: 3, color: colour},
   line: {color: colour, width: 1.6}, connectgaps: false, text: y.map(duration), hovertemplate: "%{text}", ...more});
+// A percentile is null at a point with too few values. A line needs it at most of the points that have any.
+const isMostlyKnown = (percentiles, maxima) =>
+  2 * percentiles.filter(v => v !== null).length > maxima.filter(v => v !== null).length;
 // A logarithmic axis of milliseconds that reaches from a label below the values to one above them.
 function timeAxis(values, mostTicks = 9) {
   const shown = values.filter(v => v > 0);
@@ -79,7 +84,7 @@ function drawPercentiles() {
   const nines = [1, 2, 10, 100, 1000, 10000, 100000];
   const colours = {"whole run": "--grey", "before faults": "--blue", "during faults": "--orange",
     "after faults": "--valid"};
-  const curves = Object.entries(data.curves[operation] || {}).map(([name, c]) =>
+  const curves = Object.entries(data.curves[curveOperation] || {}).map(([name, c]) =>
     line(c.x, c.ms, name, css(colours[name]), {mode: "lines", line: {width: name === "whole run" ? 1.4 : 2.2,
       color: css(colours[name]), dash: name === "whole run" ? "dash" : "solid"}}));
   Plotly.react("curve", curves, layout({

@@ -3,10 +3,17 @@
 const metricPick = document.getElementById("metric");
 data.metrics.forEach((metric, place) => metricPick.add(new Option(metric.name, place)));
 function drawMetric() {
-  const metric = data.metrics[metricPick.value], values = [...metric.p5, ...metric.p95].filter(v => v !== null);
+  const metric = data.metrics[metricPick.value];
+  const [low, high] = isMostlyKnown(metric.p95, metric.max) ? ["p5", "p95"] : ["min", "max"];
+  const values = [...metric.min, ...metric.max].filter(v => v !== null);
   const isLogarithmic = metric.is_time && values.every(v => v > 0), ticksuffix = metric.is_time ? " ms" : "";
-  const traces = [["p95", "--orange"], ["p50", "--blue"], ["p5", "--grey"]].map(([name, colour]) =>
-    line(placed(metric.t), metric[name], name, css(colour), isLogarithmic ? {} : {hovertemplate: "%{y}"}));
+  const hover = isLogarithmic ? {} : {hovertemplate: "%{y}"};
+  const traces = [[high, "--orange"], ["p50", "--blue"], [low, "--grey"]].map(([name, colour]) =>
+    line(placed(metric.t), metric[name], name, css(colour), hover));
+  // A point with too few values for p95 may be the one that shows a stall.
+  const sparse = metric.max.map((value, i) => metric[high][i] === null ? value : null);
+  if (sparse.some(value => value !== null))
+    traces.push(line(placed(metric.t), sparse, "max", css("--orange"), {mode: "markers", ...hover}));
   Plotly.react("metric-chart", traces, layout({shapes: faultBands(), xaxis: secondsAxis(),
     yaxis: isLogarithmic ? timeAxis(values) : {rangemode: "tozero", ticksuffix}}), options);
 }

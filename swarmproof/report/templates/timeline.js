@@ -2,7 +2,7 @@
 // Lanes have a fixed height in pixels, and the two panels share the rest.
 "use strict";
 const timeline = document.getElementById("timeline");
-const LANE_PX = 21, TITLE_PX = 28, MARGIN = {l: 88, r: 14, t: 0, b: 22};
+const LANE_PX = 21, TITLE_PX = 28, MARGIN = {l: 72, r: 14, t: 0, b: 22};
 // Refused requests can be far more than the successes, which must stay visible.
 const MOST_TIMES_SUCCESSES = 3;
 // For leaders, and as many for faults.
@@ -139,7 +139,7 @@ function steps(series, rates) {
 
 function title(text, keys, y) {
   const legend = keys.map(([sign, name, colour]) => `<span style="color:${css(colour)}">${sign}</span> ${plain(name)}`);
-  const isNarrow = timeline.clientWidth < 640;
+  const isNarrow = timeline.clientWidth < 600;
   return note([`<b>${text}</b>`, ...legend].join(isNarrow ? " " : "    "),
     {xref: "paper", yref: "paper", x: 0, xshift: isNarrow ? -MARGIN.l : 0, y, yshift: 12,
       font: {size: isNarrow ? 10 : 11, color: css("--soft")}});
@@ -157,7 +157,7 @@ function drawRequests(series, domain) {
     if (!y.some(Boolean)) continue;
     traces.push({x: t, y, name, yaxis: "y2", mode: "lines", line: {width: 1, color: css(colour), dash: "dot"},
       hovertemplate: `%{y:,.1f}/s ${name}<extra></extra>`});
-    keys.push(["┄", timeline.clientWidth < 640 ? name : `${data.rate_counts} ${name}`, colour]);
+    keys.push(["┄", timeline.clientWidth < 720 ? name : `${data.rate_counts} ${name}`, colour]);
   }
   // All users start in the first interval, which may be very short.
   const scaled = rates => series.t[0] < 0 && rates.slice(1).some(Boolean) ? [0, ...rates.slice(1)] : rates;
@@ -181,14 +181,15 @@ const tooltips = (series, yaxis, top, textOf) => ({type: "bar", yaxis, x: series
 
 function drawTimes(series, domain, heightPx) {
   const t = placed(series.t).map((middle, i) => successPeriod(series, i)?.reduce((from, to) => (from + to) / 2) ?? middle);
-  const columns = [["p50", "--blue"], ["p99", "--orange"], ["max", "--grey"]]
-    .filter(([name]) => name !== "max" || series.max.some((ms, i) => ms > series.p99[i]));
+  const hasP99 = isMostlyKnown(series.p99, series.max), isDotted = name => hasP99 && name === "max";
+  const columns = [["p50", "--blue"], ...hasP99 ? [["p99", "--orange"], ["max", "--grey"]] : [["max", "--orange"]]];
   const yaxis = timeAxis([...series.p50, ...series.max], Math.max(2, Math.floor(heightPx / 22)));
   const traces = columns.map(([name, colour]) => line(t, series[name], name, css(colour),
-    {hovertemplate: "", hoverinfo: "skip", ...name === "max" && {mode: "markers"}})).reverse();
+    {hovertemplate: "", hoverinfo: "skip", ...isDotted(name) && {mode: "markers"}})).reverse();
   traces.push(tooltips(series, "y", 10 ** yaxis.range[1], i => series.max[i] === null ? "no response time"
-    : columns.map(([name]) => `${name} ${duration(series[name][i])}`).join("<br>")));
-  const keys = columns.map(([name, colour]) => [name === "max" ? "•" : "━", name, colour]);
+    : columns.filter(([name]) => series[name][i] !== null)
+      .map(([name]) => `${name} ${duration(series[name][i])}`).join("<br>")));
+  const keys = columns.map(([name, colour]) => [isDotted(name) ? "•" : "━", name, colour]);
   const annotations = [title("Response time", keys, domain[1])], isEmpty = series.max.every(ms => ms === null);
   if (isEmpty)
     annotations.push(note("no successful request was timed", {xref: "paper", yref: "paper", x: 0.5, y: domain[1] / 2,

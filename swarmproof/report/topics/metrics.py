@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from swarmproof.core.listing import and_more
 from swarmproof.core.yielding import interruptible
-from swarmproof.records.measurements.metric_store import MetricInfo, MetricStore
+from swarmproof.records.measurements.histogram import supports
+from swarmproof.records.measurements.metric_store import MetricInfo, MetricStore, Values
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, GROUP, OF_SCRIPT, OF_STREAMS
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.topics.table import aligned
@@ -42,14 +43,22 @@ def selected(metrics: MetricStore, kinds: Sequence[str] = OF_STREAMS) -> list[Me
     return [one for one in every if one.kind in OF_SCRIPT or one.name in kept]
 
 
-def metric_table(infos: Sequence[MetricInfo]) -> tuple[list[str], list[list[str]]]:
-    """Return the columns and the rows. Only a table with a group has columns for incomplete blocks."""
+def _supported(values: Values, which: str | float) -> float | None:
+    return values.figure(which) if isinstance(which, str) or supports(values.complete.count, which) else None
+
+
+def metric_table(infos: Sequence[MetricInfo], *, only_supported: bool = False) -> tuple[list[str], list[list[str]]]:
+    """Return the columns and the rows. Only a table with a group has columns for incomplete blocks.
+
+    With `only_supported`, a percentile of too few values is a dash.
+    """
+    figure = _supported if only_supported else Values.figure
     has_groups = any(info.kind == GROUP for info in infos)
     rows = []
     for info in interruptible(infos):
         values = info.values()
         incomplete = [count(values.failed), count(values.unfinished)] if info.kind == GROUP else ["–", "–"]
-        figures = [shown(values.figure(which), is_time=info.is_time) for which in _FIGURES.values()]
+        figures = [shown(figure(values, which), is_time=info.is_time) for which in _FIGURES.values()]
         rows.append([label(info), count(values.complete.count), *(incomplete if has_groups else ()), *figures])
     return ["metric", "count", *(("failed", "unfinished") if has_groups else ()), *_FIGURES], rows
 
@@ -68,7 +77,7 @@ def metric_lines(metrics: MetricStore) -> list[str]:
 
 
 def metric_series(metrics: MetricStore, zero_s: float) -> list[dict[str, Any]]:
-    """Return each metric's `p5`, `p50` and `p95` at times `t`, for a chart. Times are in milliseconds."""
+    """Return each metric's `min`, `p5`, `p50`, `p95` and `max` at times `t`, for a chart. Times are in milliseconds."""
     infos, (first, end) = metrics.all(), metrics.extent or (0, 0)
     least, most = _POINTS_EACH
     step = max(1, math.ceil((end - first) / min(most, max(least, _CHART_POINTS // max(1, len(infos))))))
@@ -78,8 +87,8 @@ def metric_series(metrics: MetricStore, zero_s: float) -> list[dict[str, Any]]:
         parts = [metrics.values(info.name, [(start, start + step)]) for start in starts]
         chart: dict[str, Any] = {"name": label(info), "is_time": info.is_time}
         chart["t"] = [round(start + step / 2 - zero_s, 3) for start in starts]
-        for percent in (5, 50, 95):
-            figures = (part.figure(percent) for part in parts)
-            chart[f"p{percent}"] = [one and float(f"{one * (1000 if info.is_time else 1):.4g}") for one in figures]
+        for name in ("min", "p5", "p50", "p95", "max"):
+            figures = (_supported(part, _FIGURES[name]) for part in parts)
+            chart[name] = [one and float(f"{one * (1000 if info.is_time else 1):.4g}") for one in figures]
         charts.append(chart)
     return charts

@@ -1,6 +1,7 @@
 """The next step after a run that passed: how to deal with what it showed, or to ask a question that it left out."""
 
 import math
+import shlex
 from collections.abc import Iterator
 from typing import Final
 
@@ -10,11 +11,15 @@ from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.load.sizing import size_load
 from swarmproof.judge.checks.observations import failures_of
-from swarmproof.judge.checks.performance.limits import DURING, RECOVERY, Limit, stored_limits
+from swarmproof.judge.checks.performance.limit_names import find_request
+from swarmproof.judge.checks.performance.limits import BEFORE, DURING, RECOVERY, Limit, stored_limits
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
+from swarmproof.report.changes.detection import Change, Measure
+from swarmproof.report.changes.sentences import most_slowed, slowdown_text
+from swarmproof.report.changes.table import Kind, Row
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 from swarmproof.report.topics.recovery import injected, recovery_time
@@ -79,15 +84,41 @@ def _for_failures(contents: Contents) -> str:
         return f"see why {name_some(list(failed), 2)} failed in test_start or test_stop, unless that is expected"
     total, after_s = contents.latency.summary(), recovery_time(contents).after_s
     if not injected(contents) or not (total.failed or total.unknown or after_s):
-        return "nothing to fix"
+        return _for_slowdown(contents) or "nothing to fix"
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
     if any(
         limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") and limit.phase in (None, DURING) for limit in limits
     ):
-        return "nothing to fix within your limits"
+        return _for_slowdown(contents) or "nothing to fix within your limits"
     if after_s and math.isfinite(limit_s := _MARGIN * after_s):
         return f"to fail on a longer outage, add --threshold 'recovery < {math.ceil(limit_s)}s'"
     return f"to limit such requests, add --threshold '{'fail' if total.failed else 'unknown'}_ratio < 1%'"
+
+
+def _for_slowdown(contents: Contents) -> str:
+    """Point to the request that slowed most; "" if none did."""
+    if not injected(contents) or not (slowed := most_slowed(contents.changes)):
+        return ""
+    row, change = slowed
+    text, before = slowdown_text(row, change), row.phases[BEFORE]
+    limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
+    if any(_covers(limit, row, change, contents) for limit in limits):
+        return f"nothing to fix within your limits, although {text}"
+    metric, usual_us = ("p50", before.p50_us) if change.measure is Measure.MEDIAN else ("max", before.max_us)
+    later = row.phases[change.phase]
+    later_us = later.p50_us if change.measure is Measure.MEDIAN else later.max_us
+    # By its factor, the limit is halfway between the usual time and the slow one.
+    limit_ms = float(f"{math.sqrt((usual_us or 0) * (later_us or 0)) / 1000:.2g}")
+    name = "" if row.kind is Kind.COMBINED else f"{{{row.name}}}"
+    threshold = shlex.quote(f"{metric}{name} {change.phase} faults < {limit_ms:.10g}ms")
+    return f"{text}; to fail on that, add --threshold {threshold}"
+
+
+def _covers(limit: Limit, row: Row, change: Change, contents: Contents) -> bool:
+    if limit.metric == RECOVERY:  # requests that wait for the end of an outage
+        return bool(recovery_time(contents).after_s) and change.phase == DURING
+    is_named = not limit.operation or find_request(contents.latency, limit.operation) == row.name
+    return limit.bounds_waits and limit.phase in (None, change.phase) and is_named
 
 
 def _unasked(contents: Contents, decision: Decision) -> Iterator[str]:

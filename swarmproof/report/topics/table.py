@@ -4,13 +4,16 @@ from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.core.details import wants_details
+from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
+from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.numbers import count, rate, some, times_of
 from swarmproof.report.text.names import short_name
 
 COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
 )  # fmt: skip
+_PERCENTS: Final = (50, 90, 95, 99, 99.9, 99.99)
 _CELL: Final = 9
 #: The table and the summary then fit on one tall screen.
 MAX_ROWS: Final = 30
@@ -36,6 +39,38 @@ def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
     names = names_with_total(store)
     titles = {RESPONSE: "Response time: from when the request was due", SERVICE: "Service time: from when it was sent"}
     return {title: [cells(store.summary(name, kind)) for name in names] for kind, title in titles.items() if names}
+
+
+def percentile_table(
+    store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
+) -> tuple[list[str], list[list[str]]]:
+    """Return columns and rows as `cells` does, but only with the percentiles that their counts support."""
+    totals = [store.histogram(name, kind).total for name in names]
+
+    def unsupported(total: int) -> set[str]:
+        return {f"p{percent}" for percent in _PERCENTS if not supports(total, percent)}
+
+    columns = [column for column in COLUMNS if column not in unsupported(max(totals, default=0))]
+    rows = []
+    for name, total in zip(names, totals, strict=True):
+        texts = dict(zip(COLUMNS, cells(store.summary(name, kind)), strict=True)) | dict.fromkeys(
+            unsupported(total), "–"
+        )
+        rows.append([texts[column] for column in columns])
+    return columns, rows
+
+
+def sent_late(store: LatencyStore) -> list[str | None]:
+    """Return the names whose service times differ noticeably from their response times."""
+
+    def differs(name: str | None) -> bool:
+        response, service = (store.histogram(name, kind).percentiles_us(_PERCENTS) for kind in (RESPONSE, SERVICE))
+        return any(
+            due_us > min(FACTOR * sent_us, sent_us + NOTICEABLE_US)
+            for due_us, sent_us in zip(response, service, strict=True)
+        )
+
+    return list(filter(differs, names_with_total(store)))
 
 
 def table_lines(summaries: Sequence[Summary]) -> list[str]:

@@ -1,0 +1,112 @@
+"""The table of changes as text, for the page and for Markdown."""
+
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from swarmproof.core.units import US_PER_S
+from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
+from swarmproof.report.changes.detection import Change, Measure
+from swarmproof.report.changes.table import ChangeTable, Figures, Kind, Row
+from swarmproof.report.comparison.variation import least_samples
+from swarmproof.report.numbers import count, roughly
+
+_TAGS: Final = {Kind.TASK: "task", Kind.PUSH: "push", Kind.INTERVALS: "push interval"}
+
+
+class Cell(NamedTuple):
+    text: str
+    is_worse: bool
+
+
+class Line(NamedTuple):
+    """A row. `groups` has a cell for each phase below each title."""
+
+    name: str
+    tag: str
+    change: str
+    is_major: bool
+    groups: list[list[Cell]]
+
+
+class Grid(NamedTuple):
+    """`phases` is empty for a run without faults."""
+
+    titles: list[str]
+    phases: list[str]
+    lines: list[Line]
+
+
+class _Group(NamedTuple):
+    title: str
+    text: Callable[[Figures], str]
+    measure: Measure | None = None
+
+
+def time_text(time_us: float | None) -> str:
+    return "–" if time_us is None else roughly(time_us / US_PER_S)
+
+
+def number_text(value: float) -> str:
+    """Format a rate or a factor: `0.033`, `2.5`, `14`, `1 200`."""
+    return count(round(value)) if value >= 9.95 or not value else f"{value:#.2g}"
+
+
+def share_text(share: float) -> str:
+    """Only none is 0%, and only all is 100%."""
+    return "<1%" if 0 < share < 0.01 else ">99%" if 0.99 < share < 1 else f"{share:.0%}"
+
+
+def grid_of(table: ChangeTable) -> Grid:
+    """Columns that would have only zeros or dashes are left out."""
+    every = [figures for row in table.rows for figures in row.phases.values()]
+    groups = [] if table.has_faults else [_Group("count", lambda figures: count(figures.count))]
+    groups.append(_Group("successes/s", lambda figures: number_text(figures.ok_per_s), Measure.RATE))
+    if any(figures.errors for figures in every):
+        title = "failed or unknown" if any(figures.unknown for figures in every) else "failed"
+        groups.append(_Group(title, lambda figures: count(figures.errors) if figures.count else "–", Measure.FAILURES))
+    if any(figures.p50_us for figures in every):
+        groups.append(_Group("p50", lambda figures: time_text(figures.p50_us), Measure.MEDIAN))
+    if any(sum(not figures.p99_us for figures in row.phases.values()) < len(row.phases) / 2 for row in table.rows):
+        groups.append(_Group("p99", lambda figures: time_text(figures.p99_us)))
+    if any(figures.max_us for figures in every):
+        groups.append(_Group("max", lambda figures: time_text(figures.max_us), Measure.WAITS))
+    phases = list(table.phases_s) if table.has_faults else []
+    return Grid([group.title for group in groups], phases, [_line(row, groups) for row in table.rows])
+
+
+def _line(row: Row, groups: list[_Group]) -> Line:
+    worse = {(change.measure, change.phase) for change in row.changes}
+    cells = [
+        [Cell(group.text(figures), (group.measure, phase) in worse) for phase, figures in row.phases.items()]
+        for group in groups
+    ]
+    return Line(row.name, _TAGS.get(row.kind, ""), _summary(row), bool(row.major(*Measure)), cells)
+
+
+def _summary(row: Row) -> str:
+    if row.changes:
+        return _change_text(row, row.changes[0]) + (" after" if row.changes[0].phase == AFTER else "")
+    if DURING not in row.phases:
+        return ""
+    if row.final_p50_us:
+        return "slower at the end"
+    seen = [phase for phase, figures in row.phases.items() if figures.count]
+    if BEFORE not in seen:
+        return "none before"
+    if seen == [BEFORE]:
+        return "only before"
+    is_rare = min(row.phases[BEFORE].count, row.phases[DURING].count) < least_samples(50)
+    return "too few to tell" if is_rare else "not clearly worse"
+
+
+def _change_text(row: Row, change: Change) -> str:
+    figures, is_interval = row.phases[change.phase], row.kind is Kind.INTERVALS
+    match change.measure:
+        case Measure.FAILURES:
+            return f"{share_text(figures.error_ratio)} {'failed' if figures.failed else 'unknown'}"
+        case Measure.MEDIAN:
+            return f"{number_text(change.size)}× {'as long' if is_interval else 'slower'}"
+        case Measure.WAITS:
+            return f"{'gaps' if is_interval else 'waits'} up to {time_text(figures.max_us)}"
+        case Measure.RATE:
+            return f"{share_text(change.size)} fewer"

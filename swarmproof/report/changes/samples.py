@@ -1,0 +1,127 @@
+"""Divides what one request name or task did into the phases of a run, which are those of the thresholds."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, PHASES, Stretch
+from swarmproof.judge.checks.performance.thresholds import stretches_of
+from swarmproof.judge.outages.baseline import Counts
+from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_after, times_during
+from swarmproof.records.measurements.histogram import Histogram, merge, supports
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.faults import FaultRecord
+
+#: The only phase of a run without faults.
+WHOLE: Final = "whole"
+
+
+class Outcomes(NamedTuple):
+    """`unknown` includes the requests that got no reply."""
+
+    ok: int = 0
+    failed: int = 0
+    unknown: int = 0
+
+    @classmethod
+    def total(cls, parts: Iterable["Outcomes"]) -> "Outcomes":
+        return cls(*map(sum, zip(*parts, strict=True)))
+
+    @property
+    def counts(self) -> Counts:
+        return Counts(self.ok, self.failed + self.unknown)
+
+
+class Series(NamedTuple):
+    """The record of one name, by the second in which a request or task ended."""
+
+    seconds: Mapping[int, Outcomes]
+    #: The times from one second to before another.
+    times: Callable[[int, int], Histogram]
+
+    def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
+        found = (self.seconds.get(at_s) for stretch in stretches for at_s in range(*stretch))
+        return Outcomes.total(filter(None, found))
+
+
+@dataclass(frozen=True, slots=True)
+class Sample:
+    """One name in one phase."""
+
+    outcomes: Outcomes
+    #: The outcomes in the seconds that lie wholly in the phase, if there are any, and the length of these.
+    inner: Outcomes
+    inner_s: float
+    #: All times; during faults also those of the requests that certainly met one (see `records.measurements.during`).
+    times: Sequence[Histogram]
+    max_us: int
+
+    @property
+    def ok_per_s(self) -> float:
+        return self.inner.ok / self.inner_s if self.inner_s else 0.0
+
+    @property
+    def worst_counts(self) -> Counts:
+        """The counts with the higher share of failures: requests beside a fault must not dilute it."""
+        return max(self.outcomes.counts, self.inner.counts, key=lambda counts: counts.share)
+
+    def worst_times(self, percent: float) -> Histogram:
+        return max(self.times, key=lambda times: times.percentile_us(percent))
+
+    def percentile_us(self, percent: float) -> float | None:
+        """Return None if there are too few times for this percentile."""
+        times = self.worst_times(percent)
+        return times.percentile_us(percent) if supports(times.total, percent) else None
+
+
+class Phases:
+    """The seconds of each phase that the measured load reached."""
+
+    def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord]) -> None:
+        self.span = span = store.span()
+        first = min([int(span.begin_s), *store.seconds()[:1]])
+        self._whole = whole = first, max(store.newest_second() or 0, int(span.end_s) - 1) + 1
+        self._periods = periods_of(faults, whole[1])
+        found = {phase: stretches_of(faults, phase, whole) for phase in PHASES}
+        self.stretches = {phase: stretches for phase, stretches in found.items() if stretches} or {WHOLE: [whole]}
+        self._filled = joined(filled_seconds(self._periods, *whole))
+
+    def length_s(self, stretches: Iterable[Stretch]) -> float:
+        return sum(self.span.overlap_s(*stretch) for stretch in stretches)
+
+    def samples(self, series: Series) -> dict[str, Sample]:
+        found = {phase: self._sample(series, phase) for phase in self.stretches}
+        if AFTER in found:
+            # Whole seconds do not show on which side of a heal some requests were sent. No phase has their times.
+            max_us = series.times(self.stretches[DURING][0][0], self._whole[1]).max_us
+            if max_us > found[AFTER].max_us:
+                found[DURING] = replace(found[DURING], max_us=max_us)
+        return found
+
+    def _sample(self, series: Series, phase: str) -> Sample:
+        stretches = inner = self.stretches[phase]
+        times: Sequence[Histogram]
+        if phase == DURING:
+            times, inner = times_during(series.times, self._periods, *self._whole), self._filled or stretches
+        elif phase == AFTER:
+            times = [times_after(series.times, self._periods, stretches[0][0], self._whole[1])]
+        else:
+            times = [merge([series.times(*stretch) for stretch in stretches])]
+        return Sample(series.outcomes(stretches), series.outcomes(inner), self.length_s(inner), times, times[0].max_us)
+
+    def final_times(self, series: Series) -> Histogram:
+        """Return the times in the second half of what followed the last heal, when caches are warm again."""
+        healed, stop = self.stretches[DURING][-1][1], self._whole[1]
+        return times_after(series.times, self._periods, (healed + stop) // 2, stop)
+
+    def lowest_rate(self, series: Series, length_s: float) -> float:
+        """Return the fewest successes per second in any period of this length shortly before the faults.
+
+        It is 0 for one-time work, and for work that comes in waves. The first half is left out as the users' start.
+        """
+        ((first, stop),) = self.stretches[BEFORE]
+        counts = [series.seconds.get(at_s, Outcomes()).ok for at_s in range((first + stop) // 2, stop)]
+        width = max(1, min(int(length_s), len(counts) // 2))
+        totals = [0, *accumulate(counts)]
+        return min(later - earlier for earlier, later in zip(totals, totals[width:], strict=False)) / width

@@ -1,0 +1,165 @@
+"""The table of changes and its sentences, for simulated requests whose times are known."""
+
+import json
+import random
+import re
+import shlex
+from dataclasses import asdict
+from pathlib import Path
+
+import pytest
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.history import read_history
+from swarmproof.judge.verdict import Check, Examined, Verdict
+from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, LatencyRecorder, LatencyStore
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.changes.cells import grid_of
+from swarmproof.report.changes.detection import Measure
+from swarmproof.report.changes.sentences import most_slowed
+from swarmproof.report.contents import Contents
+from swarmproof.report.markdown import run_markdown
+from swarmproof.report.pages.html import render_html
+from swarmproof.report.summary import summary_of
+
+S = 10**9
+ZERO, LENGTH_S, FAULT = 1000 * S, 45, (15.4, 27.4)
+
+
+def steady(name, usual_s, during_s=None, outcome=OK, *, every_s=0.25, until_s=LENGTH_S - 1, fault=FAULT):
+    """Yield (name, when it was sent, its time, its outcome). `during_s` and `outcome` apply during the fault."""
+    for number in range(int(until_s / every_s)):
+        at_s = number * every_s
+        yield (name, at_s, during_s or usual_s, outcome) if fault[0] <= at_s < fault[1] else (name, at_s, usual_s, OK)
+
+
+def run_of(*series, faults=(FAULT,), **facts) -> Contents:
+    recorder, store = LatencyRecorder(), LatencyStore(None, ZERO, ZERO + LENGTH_S * S)
+    for requests in series:
+        for name, at_s, took_s, outcome in requests:
+            sent_ns = ZERO + round(at_s * S)
+            recorder.record(name, sent_ns, sent_ns, sent_ns + round(took_s * S), outcome)
+    store.add(recorder.take())
+    contents = Contents(RunDirectory(Path("missing")), facts, latency=store)
+    for number, (begin_s, end_s) in enumerate(faults, 1):
+        at_ns, healed_ns = ZERO + round(begin_s * S), end_s and ZERO + round(end_s * S)
+        times = {"requested_ns": at_ns, "effect_ns": at_ns, "healed_ns": healed_ns}
+        contents.faults.append(FaultRecord(number, "link", "db", took_effect=True, **times))
+    names = "protocol", "generator", "liveness"
+    contents.use_verdict(Verdict([Check(name, "valid", "it passed", examined=Examined(1)) for name in names]))
+    return contents
+
+
+def chat(**options) -> Contents:
+    logins = steady("POST login", 6.8, until_s=3)
+    return run_of(logins, steady("PUT send", 0.41, 5.7), steady("GET sync", 0.3, 0.6, every_s=0.1), **options)
+
+
+def majors(contents):
+    return [(row.name, change.measure) for row in contents.changes.rows if (change := row.major(*Measure))]
+
+
+def test_slow_logins_do_not_hide_a_slowdown():
+    contents = chat()
+    send, sync, login = contents.changes.rows
+    assert (send.name, sync.name, login.changes) == ("PUT send", "GET sync", ())
+    for figures, time_us in zip(send.phases.values(), (410_000, 5_700_000, 410_000), strict=True):
+        assert (figures.p50_us, figures.max_us) == pytest.approx((time_us, time_us), rel=0.002)
+    assert (send.phases["before"].p99_us, sync.phases["before"].p99_us) == (None, 300_000)
+    assert sum(figures.count for figures in send.phases.values()) == 176
+    assert re.search("PUT send.* 14 .*410 ms.*5.7 s", summary_of(contents).rows[0].text)
+    assert "410 ms → 5.7 s → 410 ms" in run_markdown(contents)
+
+
+def test_the_advised_limit_is_missed_only_with_the_slowdown():
+    step = summary_of(chat()).next_steps[0]
+    left, right = shlex.split(re.search("--threshold ('.*')", step)[1])[0].split(" < ")
+    for contents, holds in ((chat(), False), (run_of(steady("PUT send", 0.41)), True)):
+        case = Case(read_history(()), latency=contents.latency, faults=contents.faults, facts={})
+        assert thresholds.evaluate(case, left, f"< {right}")[1] is holds
+
+
+@pytest.mark.parametrize(("limit", "covers"), [("p99", True), ("p99{GET sync}", False), ("p99 after faults", False)])
+def test_the_next_step_names_a_slowdown_within_the_limits(limit, covers):
+    step = summary_of(chat(thresholds={limit: "< 10s"})).next_steps[0]
+    assert ("PUT send" in step, "--threshold" in step) == (True, not covers)
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", range(3))
+def test_chance_among_many_names_is_no_change(seed):
+    rng = random.Random(seed)
+    noise = [
+        (f"GET /{number}", rng.uniform(0, 44), rng.lognormvariate(-3, 1), FAILED if rng.random() < 0.03 else OK)
+        for number in range(200)
+        for _ in range(rng.choice([3, 10, 40]))
+    ]
+    assert majors(run_of(noise, steady("PUT send", 0.1, 0.3))) == [("PUT send", "median")]
+
+
+def test_rare_names_are_compared_together():
+    contents = run_of(*(steady(f"GET /{number}", 0.1, 1.4, every_s=7) for number in range(30)))
+    row, change = most_slowed(contents.changes)
+    assert (row.kind, change.size) == ("combined", pytest.approx(14, rel=0.01))
+
+
+def test_a_single_slow_request_is_stated_but_is_no_change():
+    contents = run_of(steady("GET /", 0.05), [("GET /", 20, 3, OK)])
+    assert majors(contents) == []
+    assert "3.0 s" in summary_of(contents).rows[0].text
+
+
+@pytest.mark.parametrize("outcome", [FAILED, NO_RESPONSE])
+def test_failures_come_first_and_the_slowdown_is_named_too(outcome):
+    contents = run_of(steady("GET a", 0.1, 1.4), steady("GET b", 0.1, 0.001, outcome))
+    assert majors(contents) == [("GET b", "failures"), ("GET a", "median")]
+    during = contents.changes.rows[0].phases["during"]
+    assert (during.errors, during.error_ratio, during.ok_per_s) == (48, 1, 0)
+    assert re.search("GET b.*GET a", summary_of(contents).rows[0].text)
+
+
+def test_harmless_faults_do_not_hide_a_harmful_one():
+    contents = run_of(steady("GET /", 0.1, 1.4, fault=(35, 39)), faults=[(10, 20), (22, 32), (35, 39)])
+    assert majors(contents) == [("GET /", "waits")]
+    assert contents.changes.rows[0].phases["after"].max_us == pytest.approx(100_000, rel=0.002)
+
+
+def test_work_that_ends_or_comes_in_waves_has_not_suffered():
+    waves = [("GET wave", at_s, 0.1, OK) for at_s in (0, 14, 28, 42) for _ in range(100)]
+    assert majors(run_of(steady("POST login", 0.1, until_s=15), waves, faults=[(15.4, 20)])) == []
+
+
+def test_an_interval_between_pushes_is_no_slowdown():
+    contents = run_of(steady("ws tick", 0.25, 2), steady("ws call", 0.01))
+    contents.latency.evidence.intervals.add("ws tick")
+    assert (contents.changes.rows[0].kind, most_slowed(contents.changes)) == ("intervals", None)
+
+
+@pytest.mark.parametrize(
+    ("faults", "phases"),
+    [
+        ([], "whole"),
+        ([(50, 51)], "whole"),
+        ([(0, 5)], "during after"),
+        ([(15, None)], "before during"),
+        ([(0, None)], "during"),
+    ],
+)
+def test_only_the_phases_that_the_load_reached_are_shown(faults, phases):
+    contents = chat(faults=faults)
+    assert list(contents.changes.phases_s) == phases.split()
+    assert sum(contents.changes.phases_s.values()) == LENGTH_S
+    assert "failed" not in grid_of(contents.changes).titles
+    assert json.dumps(asdict(contents.changes), allow_nan=False)
+    assert "PUT send" in run_markdown(contents)
+
+
+@pytest.mark.parametrize("faults", [[], [FAULT]])
+def test_the_page_has_no_percentile_of_too_few_requests(faults):
+    html = render_html(run_of(steady("GET /", 0.1, every_s=0.5), faults=faults))
+    text, data = re.search(r'</style>(.*?)<script[^>]*id="data">(.*?)</script>', html, re.DOTALL).groups()
+    assert set(re.findall(r"\b(p\d[\d.]*\d)(?:<| \d)", text)) == {"p50", "p90", "p95"}
+    assert set(json.loads(data)["series"]["GET /"]["p99"]) == {None}
+    assert 'id="service-times"' not in text
