@@ -2,6 +2,7 @@
 
 import shlex
 
+from swarmproof.records.measurements.hlog import write_hlog
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
@@ -20,8 +21,6 @@ def write_tables(run: RunDirectory, store: LatencyStore) -> None:
 
 def write_exports(run: RunDirectory) -> None:
     """Write all exports from the run's records. Raises RunDirectoryError or OSError."""
-    from swarmproof.records.measurements.hlog import write_hlog  # its library would delay the start of a run
-
     store = LatencyStore.load(run)
     write_tables(run, store)
     write_hlog(store, run.file(LATENCY_HLOG), read_run_info(run).load.start_time or 0.0)

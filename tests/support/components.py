@@ -3,6 +3,7 @@
 import importlib.util
 import json
 import os
+import platform
 import shutil
 import subprocess
 from pathlib import Path
@@ -66,6 +67,12 @@ def require_pysyncobj() -> None:
     """Does not import it: that replaces `socket.inet_ntop` with a function that works only on Windows."""
     if importlib.util.find_spec("pysyncobj") is None:
         missing("pysyncobj is not installed (extra `controls`)")
+
+
+def require_hdrhistogram() -> None:
+    """The extra `dev` leaves it out on ARM Linux, so there even CI skips the test."""
+    if platform.machine() == "aarch64":
+        pytest.importorskip("hdrh", reason="hdrhistogram has no wheel for ARM Linux")
 
 
 def require_postgres() -> None:

@@ -5,14 +5,14 @@ spaces as underscores, service times under ``service/<name>``. Times count from 
 """
 
 import heapq
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import numpy as np
-from hdrh.histogram import HdrHistogram
 
+from swarmproof.records.measurements.hdr_encoding import decode, encode
 from swarmproof.records.measurements.histogram import (
     HIGHEST_US,
     LOWEST_US,
@@ -30,7 +30,11 @@ _WRITING = "writing latency.hlog"
 
 
 def new_hdr_histogram() -> Any:
-    """An empty histogram of the library in the layout of all ours."""
+    """Return an empty histogram of the optional library hdrhistogram, with our range and precision."""
+    try:
+        from hdrh.histogram import HdrHistogram
+    except ModuleNotFoundError:
+        raise ModuleNotFoundError("this conversion needs a library: pip install hdrhistogram", name="hdrh") from None
     return HdrHistogram(LOWEST_US, HIGHEST_US, SIGNIFICANT_DIGITS)
 
 
@@ -74,17 +78,12 @@ def write_hlog(
 
 def lines(store: LatencyStore) -> Iterator[str]:
     seconds = store.seconds()
-    scratch = new_hdr_histogram()  # a new one for each line would take most of the time
-    counts = np.frombuffer(scratch.counts, dtype=np.uint64)
 
     def lines_of(operation: str, kind: str) -> Iterator[tuple[int, str]]:
         tag = tag_of(operation, kind)
         for second, histogram, _ in store.by_second(operation, kind):
-            if total := histogram.total:
-                counts[histogram.indices] = histogram.counts
-                scratch.total_count, scratch.max_value = total, min(histogram.max_us, HIGHEST_US)
-                payload = scratch.encode().decode("ascii")
-                counts[histogram.indices] = 0
+            if histogram.total:
+                payload = encode(histogram)
                 yield second, f"Tag={tag},{second - seconds[0]:.3f},1.000,{histogram.max_us:.3f},{payload}\n"
 
     each = [lines_of(operation, kind) for operation in store.operations() for kind in (RESPONSE, SERVICE)]
@@ -96,10 +95,10 @@ def lines(store: LatencyStore) -> Iterator[str]:
 
 def read_hlog(path: Path) -> dict[str, Histogram]:
     """Tag -> histogram of the whole log. Errors: ValueError for a line that is not of the format."""
-    merged: dict[str, Any] = defaultdict(new_hdr_histogram)
+    merged: dict[str, Counter[int]] = defaultdict(Counter)
     for tag, payload in _intervals(path):
-        merged[tag].decode_and_add(payload)
-    return {tag: _from_hdr(histogram) for tag, histogram in merged.items()}
+        merged[tag].update(decode(payload))
+    return {tag: _from_buckets(counts) for tag, counts in merged.items()}
 
 
 def _intervals(path: Path) -> Iterator[tuple[str, str]]:
@@ -113,13 +112,9 @@ def _intervals(path: Path) -> Iterator[tuple[str, str]]:
         yield tag, fields[3]
 
 
-def _from_hdr(histogram: Any) -> Histogram:
-    pairs = [(item.value_iterated_to, item.count_added_in_this_iter_step) for item in histogram.get_recorded_iterator()]
-    values = np.repeat(
-        np.array([value for value, _ in pairs], dtype=np.int64),
-        np.array([count for _, count in pairs], dtype=np.int64),
-    )
-    result = Histogram.of(values)
-    result.min_us = int(lowest_equivalent_us(result.indices[:1])[0]) if pairs else HIGHEST_US
-    result.max_us = int(highest_equivalent_us(result.indices[-1:])[0]) if pairs else 0
-    return result
+def _from_buckets(buckets: Counter[int]) -> Histogram:
+    if not buckets:
+        return Histogram()
+    indices, counts = np.array(sorted(buckets.items()), dtype=np.int64).T
+    values = highest_equivalent_us(indices)
+    return Histogram(indices, counts, int(lowest_equivalent_us(indices)[0]), int(values[-1]), int(values @ counts))

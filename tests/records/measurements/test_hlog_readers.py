@@ -7,15 +7,19 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from hdrh.histogram import HdrHistogram
-from hdrh.log import HistogramLogReader
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmproof.records.measurements.hdr_encoding import decode
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
-from swarmproof.records.measurements.hlog import new_hdr_histogram, tag_of, to_hdr, write_hlog
+from swarmproof.records.measurements.hlog import new_hdr_histogram, read_hlog, tag_of, to_hdr, write_hlog
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
-from tests.support.components import missing
+from tests.support.components import missing, require_hdrhistogram
+
+require_hdrhistogram()
+
+from hdrh.histogram import HdrHistogram  # noqa: E402
+from hdrh.log import HistogramLogReader  # noqa: E402
 
 S = 1_000_000_000
 US = 1_000
@@ -60,6 +64,26 @@ def test_the_librarys_log_reader_gives_every_interval_and_every_value(store: Lat
     assert total.get_value_at_percentile(50) == pytest.approx(store.summary().p50_us, rel=0.001)
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_the_library_reads_what_it_would_have_recorded(seed: int, tmp_path: Path) -> None:
+    random, recorder, store = np.random.default_rng(seed), LatencyRecorder(), LatencyStore()
+    expected = []
+    for second, size in enumerate((1, 20, 70, 400, 3000), 4000):
+        histogram = new_hdr_histogram()
+        for value in np.minimum(random.lognormal(3 + 4 * seed, 1 + seed, size), HIGHEST_US).astype(int).tolist():
+            recorder.record("get", second * S - value * US, second * S - value * US, second * S)
+            histogram.record_value(value)
+        expected += [bytes(histogram.counts)] * 2  # response and service times
+    store.add(recorder.take())
+    path = tmp_path / "latency.hlog"
+    write_hlog(store, path, 1_700_000_000.0)
+    reader = HistogramLogReader(str(path), new_hdr_histogram())
+    read = [bytes(interval.counts) for interval in iter(reader.get_next_interval_histogram, None)]
+    reader.close()
+    assert read == expected
+    assert read_hlog(path)["get"].counts.tolist() == store.histogram("get").counts.tolist()
+
+
 def recorded_one_by_one(histogram: Histogram) -> HdrHistogram:
     """The library's histogram, made by the library's own way of counting."""
     result: HdrHistogram = new_hdr_histogram()
@@ -78,8 +102,10 @@ def test_counts_that_are_copied_are_those_that_the_library_would_have(values: li
 
 def test_the_log_has_one_line_for_each_second_operation_and_kind(store: LatencyStore, log: Path) -> None:
     lines = [
-        f"Tag={tag_of(operation, kind)},{second - 100:.3f},1.000,{histogram.max_us:.3f},"
-        f"{recorded_one_by_one(histogram).encode().decode('ascii')}"
+        (
+            f"Tag={tag_of(operation, kind)},{second - 100:.3f},1.000,{histogram.max_us:.3f}",
+            decode(recorded_one_by_one(histogram).encode().decode("ascii")),
+        )
         for second in store.seconds()
         for operation in ("kv append", "odd, name")
         for kind in (RESPONSE, SERVICE)
@@ -87,7 +113,7 @@ def test_the_log_has_one_line_for_each_second_operation_and_kind(store: LatencyS
     ]
     written = log.read_text().splitlines()
     assert written[:2] == ["#[Histogram log format version 1.3]", "#[StartTime: 1700000000.000 (seconds since epoch)]"]
-    assert written[3:] == lines
+    assert [(start, decode(text)) for start, text in (line.rsplit(",", 1) for line in written[3:])] == lines
     assert [path.name for path in log.parent.iterdir()] == [log.name], "nothing unfinished is left"
 
 
