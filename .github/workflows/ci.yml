@@ -1,4 +1,5 @@
-# Each job is a script in .ci/. They need root on Debian 12, with FUSE and namespaces, hence the privileged container.
+# Each job except `platforms` is a script in .ci/.
+# They need root on Debian 12, with FUSE and namespaces, hence the privileged container.
 name: CI
 
 on:
@@ -69,3 +70,26 @@ jobs:
         job: [kubernetes]
     container: *debian
     steps: *steps
+
+  # Not yet run. So far, Windows was tested only under Wine, ARM only under emulation, and macOS not at all.
+  platforms:
+    name: ${{ matrix.runner }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [windows-2025, macos-15, ubuntu-24.04-arm]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - run: python -m pip install --only-binary ":all:" . pytest pytest-timeout
+      - run: python -m pytest -c tests/platforms/standalone.ini tests/platforms
+      - if: runner.os != 'Windows'
+        run: make demo
+      - if: runner.os == 'Linux'
+        run: docker build --tag swarmproof . && docker run --rm swarmproof swarmproof run envelope -u 5 -t 5s

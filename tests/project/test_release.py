@@ -167,7 +167,7 @@ def test_uncommitted_changes_are_refused(root: Path) -> None:
 
 def test_the_workflow_runs_every_job() -> None:
     workflow = yaml_data((ROOT / ".github/workflows/ci.yml").read_text())
-    scheduled = [name for job in workflow["jobs"].values() for name in job["strategy"]["matrix"]["job"]]
+    scheduled = [name for job in workflow["jobs"].values() for name in job["strategy"]["matrix"].get("job", ())]
     assert sorted(scheduled) == sorted(release_check.JOBS)
 
 
