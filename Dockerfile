@@ -5,8 +5,8 @@ ENV PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1 PIP_NO_CACHE_DIR=1 PIP_DISABLE_
 WORKDIR /app
 
 # The locked dependencies first: this layer changes only with the lock.
-COPY requirements.lock ./
-RUN pip install --no-deps --require-hashes -r requirements.lock
+COPY requirements-image.lock ./
+RUN pip install --no-deps --only-binary :all: --require-hashes -r requirements-image.lock
 
 COPY pyproject.toml setup.py MANIFEST.in swarmproof-old-names.pth README.md LICENSE ./
 COPY servers servers

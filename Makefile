@@ -3,6 +3,8 @@ PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
+# The demo installs only the required dependencies. Other targets add the extras and the development tools.
+DEMO_STAMP := $(VENV)/.installed-demo
 # The generator of the site has a separate environment, so that no other target installs it.
 DOCS_VENV := build/docs-venv
 
@@ -19,6 +21,8 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 TRIALS := raft truth judge disk power fleet shop rollout search healthy
 
 .PHONY: setup demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
+# Two installations into .venv must not overlap.
+.NOTPARALLEL:
 
 help:
 	@echo "make demo           load all protocols, kill the Raft leader twice, and print a verdict"
@@ -32,11 +36,13 @@ help:
 	@echo "make soak           run a long trial; TRIAL selects one of:"
 	@echo "                    $(TRIALS)"
 	@echo "make zoo            plant every known bug and see whether it is found (hours)"
-	@echo "make setup          create .venv, as the others do when needed; make clean removes it"
+	@echo "make setup          install all libraries and tools into .venv; make clean removes it"
 
 setup: $(STAMP)
 
-$(STAMP): requirements.lock pyproject.toml
+$(STAMP): requirements.lock
+$(DEMO_STAMP): requirements-demo.lock
+$(STAMP) $(DEMO_STAMP): pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit("swarmproof needs Python 3.11 or newer, this is " + sys.version.split()[0]) if sys.version_info < (3, 11) else None'
 # A setup that was interrupted, or whose Python is gone, leaves a .venv without a working pip: it is made anew.
 	@$(BIN)/python -m pip --version >/dev/null 2>&1 || said=$$($(PYTHON) -m venv --clear $(VENV) 2>&1) || { \
@@ -44,14 +50,14 @@ $(STAMP): requirements.lock pyproject.toml
 		if $(PYTHON) -c 'import ensurepip' 2>/dev/null; then echo "cannot make $(VENV): $$said"; \
 		else echo "cannot make $(VENV): $(PYTHON) has no venv module; install it (Debian, Ubuntu: apt install python3-venv) and run make again"; fi >&2; \
 		exit 1; }
-	@echo "installing the locked dependencies into $(VENV) ..."
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r requirements.lock
+	@echo "installing $(filter %.lock,$^) into $(VENV) ..."
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r $(filter %.lock,$^)
 # pip would compile on one core. Like pip, ignore the files that packages ship for other Python versions.
 	@$(BIN)/python -W ignore -m compileall -qq -j 0 $(VENV)/lib || true
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
-	@touch $(STAMP)
+	@touch $(DEMO_STAMP) $@
 
-demo: setup
+demo: $(DEMO_STAMP)
 	@$(BIN)/swarmproof run demo
 
 # The plans find gunicorn, Celery and nginx through PATH. The first must be invalid (1) or miss a threshold (4).

@@ -560,12 +560,8 @@ ELSEWHERE = {
     "swarmproof explore notebook.toml --kind file-limit --max-runs 2": "tests/plugins/test_page.py",
     'swarmproof run notebook.toml -o workload=notes --fault "kill notebook @2s restart 500ms"': ""
     "tests/plugins/test_page.py",
-    "pip install uv": "downloads",
     "pip install '.[grpc]' grpcio-tools": "downloads; the lock installs it for the tests",
-    "uv pip compile --generate-hashes --no-annotate --no-header --no-emit-index-url --universal --python-version 3.11 "
-    "--extra dev --extra controls --extra grpc --extra kubernetes --extra stores pyproject.toml "
-    "-o requirements.lock": "asks a registry; that the lock is complete is "
-    "tests/project/test_deployment.py::test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked",
+    "scripts/locks.sh": "asks a registry; tests/project/test_locks.py checks what it writes",
     "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
     ".ci/with-kubernetes DIR python -m benchmarks.pod_fleet": "minutes, and needs a cluster",

@@ -224,17 +224,5 @@ def test_the_image_copies_every_package_and_installs_from_the_lock() -> None:
     for package in ("servers", "users", "swarmproof", "locustfiles"):
         assert f"COPY {package} {package}" in text
         assert (ROOT / package).is_dir()
-    assert "--require-hashes -r requirements.lock" in text
+    assert "--require-hashes -r requirements-image.lock" in text
     assert "USER swarm" in text
-
-
-def test_every_locked_requirement_has_a_hash_and_every_dependency_is_locked() -> None:
-    lock = (ROOT / "requirements.lock").read_text(encoding="utf-8")
-    pinned = {
-        re.match(r"[A-Za-z0-9_.-]+", line)[0].lower() for line in lock.splitlines() if re.match(r"[A-Za-z0-9]", line)
-    }  # type: ignore[index]
-    entries = re.split(r"\n(?=[A-Za-z0-9])", lock.strip())
-    assert all("--hash=sha256:" in entry for entry in entries)
-    wanted = re.findall(r'^    "([A-Za-z0-9-]+)>=', Path(ROOT / "pyproject.toml").read_text(encoding="utf-8"), re.M)
-    assert len(wanted) > 15
-    assert {name.lower() for name in wanted} <= pinned

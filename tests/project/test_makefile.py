@@ -1,6 +1,7 @@
 """The targets of the Makefile, and `make setup` where something is missing; a script replaces Python."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -34,7 +35,7 @@ def executable(path: Path, text: str) -> None:
 @pytest.fixture
 def project(tmp_path: Path) -> Path:
     shutil.copy(ROOT / "Makefile", tmp_path)
-    for name in ("requirements.lock", "pyproject.toml"):
+    for name in ("requirements.lock", "requirements-demo.lock", "pyproject.toml"):
         (tmp_path / name).touch()
     return tmp_path
 
@@ -74,6 +75,24 @@ def test_a_whole_environment_is_kept(project: Path) -> None:
     (project / ".venv" / ".installed").unlink()
     assert make_setup(project, WITH_VENV).returncode == 0
     assert not (project / "made").exists()
+
+
+def locks_to_install(project: Path, target: str) -> list[str]:
+    return re.findall(r"--require-hashes -r (.*)", make(project, "-n", target).stdout)
+
+
+def test_the_demo_installs_its_lock_and_other_targets_add_the_rest(project: Path) -> None:
+    assert locks_to_install(project, "demo") == ["requirements-demo.lock"]
+    for program in ("python", "swarmproof"):
+        executable(project / ".venv/bin" / program, "#!/bin/sh\n")
+    assert make(project, "demo", "PYTHON=true").returncode == 0
+    assert locks_to_install(project, "demo") == []
+    assert locks_to_install(project, "test") == locks_to_install(project, "shop") == ["requirements.lock"]
+
+
+def test_the_demo_installs_nothing_after_setup(project: Path) -> None:
+    assert make_setup(project, WITH_VENV).returncode == 0
+    assert locks_to_install(project, "demo") == locks_to_install(project, "test") == []
 
 
 def test_python_gets_none_of_its_settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
