@@ -53,7 +53,8 @@ $(STAMP) $(DEMO_STAMP): pyproject.toml
 	@echo "installing $(filter %.lock,$^) into $(VENV) ..."
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r $(filter %.lock,$^)
 # pip would compile on one core. Like pip, ignore the files that packages ship for other Python versions.
-	@$(BIN)/python -W ignore -m compileall -qq -j 0 $(VENV)/lib || true
+# We use neither their tests nor Plotly's figure classes, which are two fifths of the demo's byte code.
+	@$(BIN)/python -W ignore -m compileall -qq -j 0 -x '/tests/|/plotly/graph_objs/' $(VENV)/lib || true
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $(DEMO_STAMP) $@
 
