@@ -8,12 +8,14 @@ const users = Number(__ENV.TRAFFIC_USERS);
 const rate = Number(__ENV.TRAFFIC_RATE);
 const think = Number(__ENV.TRAFFIC_THINK_S);
 const duration = `${__ENV.TRAFFIC_LIMIT_S}s`;
+const steps = Number(__ENV.TRAFFIC_VISIT_REQUESTS);
 const steady = __ENV.TRAFFIC_TIMED === "True" ? new Trend("steady") : null;
 
 export const options = {
   summaryTrendStats: ["med", "p(99)"],
-  insecureSkipTLSVerify: true,
-  noCookiesReset: true,
+  insecureSkipTLSVerify: __ENV.TRAFFIC_VERIFIED !== "True",
+  noCookiesReset: !steps,
+  noVUConnectionReuse: steps > 0,
   discardResponseBodies: __ENV.TRAFFIC_TASK === "identical",
   scenarios: {
     traffic: rate
@@ -81,6 +83,16 @@ const task = {
       tags: { name: "/api/links/:id" },
     });
     check(response, { item: response.status === 200 && response.json().id === number });
+  },
+  visit() {
+    cookie = "";
+    for (let step = 1; step <= steps; step++) {
+      const number = draw();
+      const response = http.get(`${host}/api/visits/${step}?id=${number}`, { tags: { name: `step ${step}` } });
+      const page = response.status === 200 ? response.json() : {};
+      check(response, { page: page.id === number && page.session === cookie });
+      cookie = cookie || page.trace;
+    }
   },
   identical() {
     http.get(`${host}/health`);

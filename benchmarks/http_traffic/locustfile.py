@@ -21,7 +21,11 @@ if TASK == "ledger":
     # nginx stores nothing. A reader that found no write would be tried again and again, unlike one that works.
     first_refs: list[str] = []
     orders = Ledger("orders", read=lambda client: list(first_refs))
+STEPS = range(1, int(os.environ["TRAFFIC_VISIT_REQUESTS"]) + 1)
+if STEPS:
+    from swarmproof import Load
 FOLDER = Path(os.environ["TRAFFIC_FOLDER"])
+BUNDLE = os.environ["TRAFFIC_VERIFIED"] == "True" and str(FOLDER / "bundle.pem")
 THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 # Stock Locust has no open loop; pacing each user is the closest to it.
 USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0
@@ -128,6 +132,17 @@ def redirect(user: "Shopper") -> None:
             response.failure("wrong item")
 
 
+def visit(user: "Shopper") -> None:
+    for step in STEPS:
+        number = random.getrandbits(30)
+        with user.client.get(f"/api/visits/{step}?id={number}", name=f"step {step}", catch_response=True) as response:
+            page = response.json() if response.status_code == 200 else None
+            if page is None or page["id"] != number or page["session"] != user.cookie:
+                response.failure("wrong page")
+            else:
+                user.cookie = user.cookie or page["trace"]
+
+
 def identical(user: "Shopper") -> None:
     user.client.get("/health")
 
@@ -138,12 +153,14 @@ class Shopper(Client):  # type: ignore[misc]
     tasks = [globals()[TASK]]  # noqa: RUF012
     http2 = os.environ["TRAFFIC_LISTENER"] == "http2"
     wait_time = constant_throughput(USER_RATE) if USER_RATE else constant(THINK_S)
+    if STEPS:
+        load = Load(fresh_session=True)
 
     def on_start(self) -> None:
         self.token = f"Bearer {os.urandom(60).hex()}"
         self.cookie = ""
         if _name == "HttpUser":
-            self.client.verify = str(FOLDER / "bundle.pem") if os.environ["TRAFFIC_VERIFIED"] == "True" else False
+            self.client.verify = BUNDLE
         if TASK == "session":
             self.cookie = self.client.post("/api/login", json={"token": self.token}).json()["session"]
         # Users that stay in step would send in bursts, which is cheaper than real traffic.

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -133,8 +133,17 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
     if not 0 <= seen.requests - requests * traffic.hops <= traffic.users * traffic.hops:
         raise InvalidRun(f"the tool counted {requests} requests, nginx {seen.requests}")
     most = traffic.users + 1 + traffic.reconnects * seen.requests  # wrk opens one connection to test the address
-    if seen.connections < requests if traffic.listener == "closing" else seen.connections > most:
+    if traffic.visit_requests:
+        is_expected = 0 <= seen.connections - seen.requests / traffic.visit_requests <= traffic.users
+    else:
+        is_expected = seen.connections >= requests if traffic.listener == "closing" else seen.connections <= most
+    if not is_expected:
         raise InvalidRun(f"{seen.connections} connections for {traffic.users} users and {requests} requests")
+
+
+def visit_times(lines: Iterable[str], step: int) -> list[float]:
+    """Return when nginx answered this request of each visit. A visit that resumed a TLS session does not count."""
+    return [float(at) for at, number, reused in map(str.split, lines) if int(number) == step and reused == "."]
 
 
 def cost(tool: Tool, traffic: Traffic, seconds: float) -> Cost:

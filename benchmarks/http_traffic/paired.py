@@ -1,4 +1,4 @@
-"""What stock scripts and ledgers cost under `swarmproof run`, each as a ratio to a peer. Linux only.
+"""What visits, stock scripts and ledgers cost under `swarmproof run`, each as a ratio to a peer. Linux only.
 
     python -m benchmarks.http_traffic.paired
     python -m benchmarks.http_traffic.paired --rows ledger,recording --rounds 2 --profile
@@ -8,6 +8,7 @@ affects both. CPU time includes the supervisor. Exit code 1 if a row misses its 
 """
 
 import argparse
+import ssl
 import sys
 import time
 from collections import Counter
@@ -18,11 +19,11 @@ from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks.http_traffic.command_line import MOST_FILES, benchmarking, some_of
-from benchmarks.http_traffic.measure import Run, running
+from benchmarks.http_traffic.measure import Run, running, visit_times
 from benchmarks.http_traffic.nginx import serving
 from benchmarks.http_traffic.tables import median_and_range, table
 from benchmarks.http_traffic.tools import LIMIT_S, OPENSSL, Tool
-from benchmarks.http_traffic.traffic import ROWS, InvalidRun, Traffic
+from benchmarks.http_traffic.traffic import ROWS, VISIT, InvalidRun, Traffic
 
 #: Enough users in a round that the CPU time of an idle process does not matter.
 STARTED_USERS: Final = 300
@@ -49,6 +50,24 @@ def request_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
             run.warm_up(traffic)
             time.sleep(_PROOF_S if traffic is _LEDGER else 0)
         return _rounds(runs, size, lambda run: run.window(size.seconds).cpu_us)
+
+
+def visit_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
+    """Measure the CPU time of a visit. It counts once its connection's last request is in nginx's log."""
+
+    def measure(run: Run) -> float:
+        before, start_s = run.cpu_s(), time.time()
+        time.sleep(size.seconds)
+        spent_s, end_s = run.cpu_s_since(before), time.time()
+        visits = sum(start_s <= at < end_s for at in visit_times(run.server.log(), VISIT.visit_requests))
+        if not visits:
+            raise InvalidRun("no visit was completed in a round")
+        return spent_s / visits * 1e6
+
+    with _together(sides) as runs:
+        for run in runs:
+            run.warm_up(VISIT)
+        return _rounds(runs, size, measure)
 
 
 def start_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
@@ -116,7 +135,8 @@ class Pair(NamedTuple):
 
 _OURS, _FASTHTTP, _HTTPUSER = (Tool(name, supervised=True) for name in ("swarmproof", "fasthttp", "httpuser"))
 _K6: Final = Tool("k6", "k6")
-_GET, _POST, _CONNECT = ROWS["tls"], ROWS["post"], ROWS["connect"]
+_FAST_REQUESTS: Final = _HTTPUSER._replace(options=("--fast-requests",))
+_GET, _POST = ROWS["tls"], ROWS["post"]
 # On a shared core, k6 now and then gives up a connection after a POST.
 _K6_POST: Final = _POST._replace(reconnects=0.005)
 _LEDGER: Final = Traffic("a ledger's write", task="ledger")
@@ -132,7 +152,7 @@ def _keep(client: str, tool: Tool) -> Pair:
 
 def _fast(traffic: Traffic, budget: float = 0.5) -> Pair:
     peer, plain = ("plain Locust, no ledger", _POST) if traffic is _LEDGER else ("plain Locust", traffic)
-    sides = [(_HTTPUSER._replace(options=("--fast-requests",)), traffic), (Tool("httpuser"), plain)]
+    sides = [(_FAST_REQUESTS, traffic), (Tool("httpuser"), plain)]
     return Pair(f"`--fast-requests`: {traffic.title}, µs", peer, budget, sides)
 
 
@@ -147,7 +167,16 @@ def _saving(title: str, tool: Tool, traffic: Traffic, measure: Callable[[Sequenc
     )
 
 
+def _visit(client: str, tool: Tool, peer: Tool, budget: float | None) -> Pair:
+    title, name = f"a visit with {client} and {OPENSSL}, µs", "k6" if peer is _K6 else "bare gevent socket"
+    return Pair(title, name, budget, [(tool, VISIT), (peer, VISIT)], visit_cpu_us)
+
+
 PAIRS: Final = {
+    "visit": _visit("our client", _OURS, Tool("bare"), 1.2),
+    # With OpenSSL 3.0, a bare socket costs almost as much as k6.
+    "visit-k6": _visit("our client", _OURS, _K6, 1 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else None),
+    "visit-stock": _visit("`--fast-requests`", _FAST_REQUESTS, _K6, 2),
     "start-fasthttp": _start("a stock FastHttpUser", _FASTHTTP),
     "start-httpuser": _start("a stock HttpUser", _HTTPUSER),
     "start-verified": _start("a stock HttpUser that verifies", _HTTPUSER, _GET._replace(verified=True)),
@@ -173,9 +202,6 @@ PAIRS: Final = {
     ),
     "no-bundle": _saving("no CA bundle: starting a stock HttpUser", _HTTPUSER, _GET, start_cpu_us),
     "task-loop": _saving("short task loop: a ledger's write with our client", _OURS, _LEDGER, request_cpu_us),
-    "connect": Pair(
-        f"a new connection with our client and {OPENSSL}, µs", "k6", None, [(_OURS, _CONNECT), (_K6, _CONNECT)]
-    ),
 }
 
 

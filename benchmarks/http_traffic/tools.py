@@ -79,12 +79,16 @@ class Tool(NamedTuple):
             return [find(self.program), "run", "--no-usage-report", "--quiet", "--address=", str(HERE / "k6.js")]
         if self.name == "wrk":
             return [self.program, "-t1", f"-c{users}", f"-d{LIMIT_S}", "--timeout=60", f"-s{HERE / 'wrk.lua'}", url]
+        if self.name == "bare":
+            return [self.program, str(HERE / "bare_visits.py")]
         files = f"{HERE / 'locustfile.py'}" + (f",{HERE / 'sampler.py'}" if self.profile else "")
         command = [self.program, "-m", *(("swarmproof", "run") if self.supervised else ("locust", "--headless"))]
         command += ["-f", files, "--only-summary", "--json-file", str(server.folder / "summary"), *self.options]
         command += ["--host", url, "-u", users, "-r", users, "-t", f"{LIMIT_S}s"]
         if traffic.rate and self.name == "swarmproof":
             command += ["--rate", str(traffic.rate)]
+        if traffic.verified and self.name == "swarmproof":
+            command += ["--tls-ca", str(server.folder / "bundle.pem")]
         if traffic.timed:
             command += ["--run-dir", "run"]
         return command
@@ -93,6 +97,7 @@ class Tool(NamedTuple):
         """Almost nothing is inherited: proxies and LOCUST_ or K6_ settings would change what is measured."""
         return {
             **{name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH", FOLDER_VARIABLE) if name in os.environ},
+            **({"SSL_CERT_FILE": str(server.folder / "bundle.pem")} if self.name == "k6" else {}),
             "HOME": str(server.folder),
             "PYTHONWARNINGS": "ignore",
             "OPENSSL_CONF": OPENSSL_CONF,

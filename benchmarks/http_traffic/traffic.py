@@ -23,14 +23,16 @@ class Traffic(NamedTuple):
     timed: bool = False
     #: The requests that nginx sees for one that the tool counts.
     hops: int = 1
-    #: The variables that nginx logs for each `get`, if the row is not `timed`.
+    #: The variables that nginx logs for each `get` or request of a visit, if the row is not `timed`.
     logged: str = ""
     #: Whether `users` is only a maximum: one user starts, and the file "users" raises the number.
     stepped: bool = False
-    #: Whether HttpUser verifies the server, with certifi's bundle plus nginx's certificate.
+    #: Whether the tool verifies the server, with certifi's bundle plus nginx's certificate.
     verified: bool = False
     #: The share of requests that may open a further connection without making the run invalid.
     reconnects: float = 0.0
+    #: The requests of a visit, which has a new user and connection; 0 without visits. `rate` then counts visits.
+    visit_requests: int = 0
 
     @property
     def intended_rate(self) -> float:
@@ -38,6 +40,9 @@ class Traffic(NamedTuple):
         return self.users / self.think_s if self.think_s else self.rate
 
 
+VISIT: Final = Traffic(
+    "a visit", task="visit", verified=True, visit_requests=6, logged="$msec $connection_requests $ssl_session_reused"
+)
 ROWS: Final = {
     "get": Traffic("GET", listener="plain"),
     "tls": Traffic("TLS GET"),
