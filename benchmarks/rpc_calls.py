@@ -27,7 +27,13 @@ from benchmarks.http_traffic.nginx import child, free_ports
 from benchmarks.http_traffic.traffic import InvalidRun
 
 PEERS: Final = Path(__file__).resolve().with_name("rpc_peers")
-TITLES: Final = {"swarmproof": "swarmproof's JsonRpcUser", "k6": "k6", "locust": "websocket-client in Locust"}
+TITLES: Final = {
+    "swarmproof": "swarmproof's JsonRpcUser",
+    "call": "WebSocketRpcUser, `--dialect call`",
+    "jsonrpc": "WebSocketRpcUser, `--dialect jsonrpc`",
+    "k6": "k6",
+    "locust": "websocket-client in Locust",
+}
 _PUSHES: Final = 3
 
 

@@ -1,4 +1,4 @@
-// JSON-RPC on Node's ws. GET / gives its counts; GET /publish pushes one message to every subscriber.
+// JSON-RPC and the dialect "call" on Node's ws. GET / gives its counts; GET /publish pushes one message to every subscriber.
 const { WebSocketServer } = require("ws");
 
 let calls = 0;
@@ -20,9 +20,10 @@ const server = require("http").createServer((request, response) => {
 new WebSocketServer({ server }).on("connection", (socket) => {
   socket.on("error", () => {}).on("close", () => subscribers.delete(socket));
   socket.on("message", (data) => {
-    const { id, method, params } = JSON.parse(data);
+    const { jsonrpc, id, method, params } = JSON.parse(data);
     calls++;
-    socket.send(JSON.stringify({ jsonrpc: "2.0", id, result: methods[method](params, socket) }));
+    const result = methods[method](params, socket);
+    socket.send(JSON.stringify(jsonrpc ? { jsonrpc, id, result } : { id, result, error: null }));
   });
 });
 server.listen({ port: Number(process.argv[2]), host: "127.0.0.1", backlog: 4096 });

@@ -82,13 +82,12 @@ def load_json(text: str | bytes, any_size: bool = False) -> object:
         data = text.encode() if isinstance(text, str) else text
         value: object = orjson.loads(data)
     except ValueError as error:  # JSONDecodeError and UnicodeEncodeError are ValueErrors
-        if any_size and isinstance(error, orjson.JSONDecodeError) and _has_long_integer(data.translate(_ALIKE)):
+        if any_size and isinstance(error, orjson.JSONDecodeError) and _has_long_integer(data):
             return _load_beyond_double(data)
         raise BadJson(str(error)) from None
     if len(data) > _SHALLOW_BYTES and _too_deep(value, data):
         raise BadJson(_TOO_DEEP)
-    shape = data.translate(_ALIKE)
-    if shape.find(_LONG_NUMBER) >= 0 and _has_long_integer(shape):
+    if data[SAMPLE].translate(DIGITS_ALIKE).partition(SAMPLED_DIGITS)[1] and _has_long_integer(data):
         value = json.loads(data)
     return value
 
@@ -107,10 +106,9 @@ def load_as_stdlib(data: bytes) -> Any:
 
     Raises ValueError if the text is invalid or needs the standard library (NaN, lone surrogates, extreme depth).
     """
-    shape = data.translate(_ALIKE)
-    if shape.find(_LONG_NUMBER) >= 0 and _has_long_integer(shape):
+    if data[SAMPLE].translate(DIGITS_ALIKE).partition(SAMPLED_DIGITS)[1] and _has_long_integer(data):
         return json.loads(data.decode())
-    if len(data) <= 2 * _SAFE_DEPTH or shape.count(b"[") <= _SAFE_DEPTH:
+    if len(data) <= 2 * _SAFE_DEPTH or data.translate(_ALIKE).count(b"[") <= _SAFE_DEPTH:
         return orjson.loads(data)
     value = orjson.loads(b"".join((b"[" * _MARGIN, data, b"]" * _MARGIN)))
     for _ in range(_MARGIN):
@@ -118,8 +116,11 @@ def load_as_stdlib(data: bytes) -> Any:
     return value
 
 
-def _has_long_integer(shape: bytes) -> bool:
+def _has_long_integer(data: bytes) -> bool:
     """Whether an integer may exceed 64 bits. Nanosecond timestamps, quoted ids and long fractions do not."""
+    shape = data.translate(_ALIKE)
+    if shape.find(_LONG_NUMBER) < 0:
+        return False
     spaced = b" " + shape.translate(_SEPARATORS_ALIKE)
     return spaced.find(b" 0" + _LONG_NUMBER) >= 0 or spaced.find(b" -" + _LONG_NUMBER) >= 0
 

@@ -33,6 +33,10 @@ INTERNAL_ERROR = -32603
 # answer would outgrow the question. No honest batch comes near this.
 MAX_BATCH_MEMBERS = 1000
 
+_STRUCTURED: Final = (dict, list, tuple)
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final = tuple.__new__
+
 # Stable reasons of RemoteProtocolError: what can be wrong with a reply.
 NOT_JSON = "reply is not JSON"
 NOT_AN_OBJECT = "reply is not an object"
@@ -96,7 +100,7 @@ def encode_request(id: Id, method: str, params: object = None, dialect: Dialect 
 
 def encode_request_bytes(id: Id, method: str, params: object = None, dialect: Dialect = "call") -> bytes:
     """The same in UTF-8, as it goes into a frame."""
-    if not _is_id(id):
+    if type(id) is not str and not _is_id(id):
         raise LocalProtocolError(f"an RPC id must be a string, a number or null, not {id!r}")
     nulls = (id is None) + (params is None)
     if dialect == "call":
@@ -188,7 +192,7 @@ def _strict_call(head: dict[str, object], method: str, params: object) -> dict[s
     head["method"] = method
     if params is not None:
         # Section 4: "If present, parameters for the rpc call MUST be provided as a Structured value."
-        if not isinstance(params, dict | list | tuple):
+        if not isinstance(params, _STRUCTURED):
             raise LocalProtocolError(f"JSON-RPC params must be an object or an array, not {params!r}")
         head["params"] = params
     return head
@@ -217,13 +221,13 @@ def _read_call_reply(message: object) -> RpcReply:
         id, result, error = message["id"], message["result"], message["error"]
     except KeyError as missing:
         raise RemoteProtocolError(MISSING_MEMBER, str(missing)) from None
-    if not _is_id(id):
+    if type(id) is not str and not _is_id(id):
         raise RemoteProtocolError(BAD_ID, type(id).__name__)
     if error is not None:
         if result is not None:
             raise RemoteProtocolError(BOTH)
         _check_error(error)
-    return RpcReply(id, result, error, False)
+    return _new_tuple(RpcReply, (id, result, error, False))
 
 
 def _read_strict_reply(message: object) -> RpcReply:
@@ -234,7 +238,7 @@ def _read_strict_reply(message: object) -> RpcReply:
     if "id" not in message:
         raise RemoteProtocolError(MISSING_MEMBER, "'id'")
     id = message["id"]
-    if not _is_id(id):
+    if type(id) is not str and not _is_id(id):
         raise RemoteProtocolError(BAD_ID, type(id).__name__)
     # Section 5: "Either the result member or error member MUST be included, but both members MUST NOT".
     if "error" in message:
@@ -244,7 +248,7 @@ def _read_strict_reply(message: object) -> RpcReply:
         return RpcReply(id, None, message["error"], jsonrpc=True)
     if "result" not in message:
         raise RemoteProtocolError(NEITHER)
-    return RpcReply(id, message["result"], None, jsonrpc=True)
+    return _new_tuple(RpcReply, (id, message["result"], None, True))
 
 
 def _check_error(error: object) -> None:

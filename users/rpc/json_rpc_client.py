@@ -1,4 +1,4 @@
-"""The JSON-RPC 2.0 client, with a fast path for load without think time: one text frame out, and one result back.
+"""The JSON-RPC clients' fast path for load without think time: one text frame out, and one result back.
 
 The fast path decides only successes. Everything else takes the general path, and a test compares both.
 """
@@ -11,7 +11,6 @@ from orjson import dumps, loads
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.connections.batched import BatchedConnection
-from swarmproof.load.connections.connection import RECV_BYTES
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
@@ -20,6 +19,7 @@ from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import Reply
+from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, SAMPLE, SAMPLED_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
 from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
@@ -29,24 +29,22 @@ from swarmproof.users.rpc.user import MethodClient
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame
 _new_tuple: Final = tuple.__new__
-_AFTER_SHORT_HEAD: Final = slice(2, None)
-_AFTER_LONG_HEAD: Final = slice(4, None)
 
 
-class JsonRpcClient(MethodClient):
-    """`self.client` of a `JsonRpcUser`."""
-
-    request_type = "jsonrpc"
+class JsonCallClient(MethodClient):
+    """The base of `JsonRpcClient` and `WebSocketRpcClient`, which define `_encode_call`."""
 
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        if user.framing not in _FRAMINGS:
-            raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)
-        is_batched = user.uses_websocket and isinstance(self.connection, BatchedConnection)
+        is_batched = isinstance(self.connection, BatchedConnection)
         has_hooks = self._has_check or self.connector.has_leader_hint or Rehearsal.journal is not None
         self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
-        # Filling a dict is cheaper than building one. Lanes can share it, since it is encoded at once.
-        self._message: dict[str, Any] = {"jsonrpc": "2.0"}
+        #: The type of a well-formed reply that is no error.
+        self._result_class: type[Any] = Reply
+
+    def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[Any, bytes]:
+        """Return the id as the reply will name it, and the text. Raises TypeError or LocalProtocolError."""
+        raise NotImplementedError
 
     def call(
         self,
@@ -70,30 +68,23 @@ class JsonRpcClient(MethodClient):
             and connection.session.is_plain
             and (not LISTENERS or skips(request_key(self.request_type, name or method)))
         ):
-            request_id = connection.next_id()
-            message = self._message
-            message["id"], message["method"], message["params"] = request_id, method, params
-            if params is None:
-                del message["params"]
             try:
-                text = dumps(message)
-            except TypeError:
-                pass
+                request_id, text = self._encode_call(connection.next_id(), method, params)
+            except (TypeError, LocalProtocolError):
+                pass  # the general path converts these params, or records the error
         if text is None:
             return MethodClient.call(
                 self, method, params, expect=expect, allow_errors=allow_errors, name=name, answer=answer, stream=stream
             )
         if name is None:
             name = method
-        if SENT.is_on:
-            SENT.note_text(text)
         pace = self.pace
         intended_ns = pace.intended()
         call.call_ns = call.return_ns = 0
         try:
             reply = connection.exchange(request_id, _frame(FIN_TEXT, text), call)
             result, failure = reply.payload, None
-            if type(reply) is not Reply or expect is ANY:
+            if type(reply) is not self._result_class or expect is ANY:
                 failure = self._check_result(name, reply, None, expect)
             elif type(result) is dict and type(expect) is dict and expect:
                 for key in expect:
@@ -104,10 +95,11 @@ class JsonRpcClient(MethodClient):
             else:
                 failure = self._compare(name, result, expect)
         except BaseException as error:
-            self._end_without_result(name, intended_ns, call, error, allow_errors, sent=params)
+            self._end_without_result(name, intended_ns, call, error, allow_errors, sent=self._sent(method, params))
             return None
         if failure is not None:
-            self._end_without_result(name, intended_ns, call, failure, allow_errors, sent=params)
+            failure.received = reply
+            self._end_without_result(name, intended_ns, call, failure, allow_errors, sent=self._sent(method, params))
             return None
         return_ns = call.return_ns
         pace.returned(return_ns)
@@ -117,6 +109,34 @@ class JsonRpcClient(MethodClient):
 
     call.__doc__ = MethodClient.call.__doc__
 
+    def _sent(self, method: str, params: Any) -> Any:
+        """Return what the example of a failure shows of its call."""
+        return params if self.call_class is None else self.call_class(method, params)
+
+
+class JsonRpcClient(JsonCallClient):
+    """`self.client` of a `JsonRpcUser`."""
+
+    request_type = "jsonrpc"
+
+    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+        if user.framing not in _FRAMINGS:
+            raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
+        super().__init__(user, endpoint)
+        self.has_fast_path &= user.uses_websocket
+        # Filling a dict is cheaper than building one. Lanes can share it, since it is encoded at once.
+        self._message: dict[str, Any] = {"jsonrpc": "2.0"}
+
+    def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[int, bytes]:
+        message = self._message
+        message["id"], message["method"], message["params"] = request_id, method, params
+        if params is None:
+            del message["params"]
+        text = dumps(message)
+        if SENT.is_on:
+            SENT.note_text(text)
+        return request_id, text
+
     def _codec(self) -> JsonRpcCodec:
         return JsonRpcCodec()
 
@@ -124,24 +144,16 @@ class JsonRpcClient(MethodClient):
         return _FRAMINGS[self.user.framing]()
 
     def _session(self) -> Session:
-        if self.user.uses_websocket and self.connection.endpoint.max_message_bytes >= RECV_BYTES:
+        if self.user.uses_websocket:
             return JsonRpcSession(self._handshake(), self._codec())
         return super()._session()
 
 
 class JsonRpcSession(WebSocketRpcSession):
-    """Reads a result without the codec. It checks no size, so the message limit must be at least one read."""
+    """Reads a result without the codec."""
 
     def read_single_reply(self, data: bytes) -> Reply | None:
-        size = len(data)
-        if size <= 4 or data[0] != FIN_TEXT or not self.is_plain:
-            return None
-        length = data[1]
-        if length < 126 and length == size - 2:
-            text = data[_AFTER_SHORT_HEAD]
-        elif length == 126 and data[2] * 256 + data[3] == size - 4:
-            text = data[_AFTER_LONG_HEAD]
-        else:
+        if (text := self.only_message(data)) is None:
             return None
         try:
             # `partition` is faster than `find` and `in`.

@@ -20,6 +20,8 @@ from swarmproof.users.websocket.user import WebSocketSession
 TOO_LARGE: Final = "a message was larger than --max-message-bytes"
 
 _frame: Final = CLIENT_FRAMES.frame
+_AFTER_SHORT_HEAD: Final = slice(2, None)
+_AFTER_LONG_HEAD: Final = slice(4, None)
 
 
 class _DecodingSession(Session):
@@ -80,14 +82,20 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
     def read(self, payload: str | bytes) -> Message | None:
         return self._decode(payload.encode(), True) if isinstance(payload, str) else self._decode(payload, False)
 
-    def receive_data(self, data: bytes) -> Sequence[Any]:
-        if self.is_plain and data[0] == self._first_byte and 4 < (size := len(data)) <= self._ws.max_size:
-            # Most reads are one whole frame, with a length of 7 or 16 bits.
+    def only_message(self, data: bytes) -> bytes | None:
+        """Return the payload if `data` is one whole frame with a length of 7 or 16 bits, as most reads are."""
+        if self.is_plain and 4 < (size := len(data)) <= self._ws.max_size and data[0] == self._first_byte:
             length = data[1]
-            start = 2 if length < 126 else 4
-            if length <= 126 and size - start == (length if start == 2 else data[2] << 8 | data[3]):
-                message = self._decode(data[start:], self.codec.is_text)
-                return () if message is None else (message,)
+            if length == size - 2 and length < 126:
+                return data[_AFTER_SHORT_HEAD]
+            if length == 126 and data[2] * 256 + data[3] == size - 4:
+                return data[_AFTER_LONG_HEAD]
+        return None
+
+    def receive_data(self, data: bytes) -> Sequence[Any]:
+        if (payload := self.only_message(data)) is not None:
+            message = self._decode(payload, self.codec.is_text)
+            return () if message is None else (message,)
         messages = super().receive_data(data)
         self.ready = self._is_upgraded and self.codec.ready
         self._note_websocket_state()

@@ -16,16 +16,17 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
-from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer
+from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer, RpcResult
 from swarmproof.protocols.json_text import dump_json
 from swarmproof.protocols.rpc import (
     INTERNAL_ERROR,
     METHOD_NOT_FOUND,
     Dialect,
     RpcReply,
+    encode_request_bytes,
 )
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
-from swarmproof.users.rpc.user import MethodClient
+from swarmproof.users.rpc.json_rpc_client import JsonCallClient
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_session import RpcSession
 
@@ -44,7 +45,7 @@ class _SlowCall(_Call):
     """A call that may outlast the timeout, so that the lack of its reply is no violation."""
 
 
-class WebSocketRpcClient(MethodClient):
+class WebSocketRpcClient(JsonCallClient):
     """`self.client` of a `WebSocketRpcUser`. Each call checks its reply, and returns None after recording a failure."""
 
     request_type = "rpc"
@@ -58,6 +59,8 @@ class WebSocketRpcClient(MethodClient):
         self._is_customized = self.has_own_checks or type(self).perform is not WebSocketRpcClient.perform
         super().__init__(user, endpoint)
         self.recording.compares_replies = type(self) is WebSocketRpcClient  # a subclass may check less
+        self.has_fast_path &= type(self) is WebSocketRpcClient  # or replace a step that this skips
+        self._result_class = RpcResult
         self.recording.explain = SilenceHint(self, "--dialect")
 
     # -- calls, in addition to `call` and `notify` -----------------------------------------------------------------
@@ -105,7 +108,7 @@ class WebSocketRpcClient(MethodClient):
         return RpcSession(self.connection.endpoint, self.dialect, self.dialects_seen)
 
     def _encode(self, request_id: int, request: tuple[Any, ...]) -> tuple[str, bytes, Any]:
-        wire_id = f"{request_id:016x}"
+        wire_id = request_id.to_bytes(8).hex()  # faster than formatting
         session: Any = self.connection.session
         data = session.frame(session.codec.encode(wire_id, request).decode())  # subclasses may override `frame`
         if SENT.is_on:
@@ -115,6 +118,15 @@ class WebSocketRpcClient(MethodClient):
         session.answers_always &= not isinstance(request, _SlowCall)
         session.codec.allows_null_id = True
         return wire_id, data, request
+
+    def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[str, bytes]:
+        wire_id = request_id.to_bytes(8).hex()
+        text = encode_request_bytes(wire_id, method, params, self.dialect)
+        if SENT.is_on:
+            SENT.note_data((method, params))
+        session: Any = self.connection.session
+        session.answers_always, session.codec.allows_null_id = False, True
+        return wire_id, text
 
     # -- checks ----------------------------------------------------------------------------------------------------
 

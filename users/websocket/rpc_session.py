@@ -5,7 +5,8 @@ from typing import Any
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import as_bytes
-from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, ReferenceRpcCodec, RpcAnswer
+from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, ReferenceRpcCodec, RpcAnswer, RpcResult
+from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.rpc import Dialect
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 
@@ -20,6 +21,16 @@ class RpcSession(WebSocketRpcSession):
 
     def __init__(self, endpoint: Endpoint, dialect: Dialect, seen: DialectsSeen | None = None) -> None:
         super().__init__(endpoint, ReferenceRpcCodec(dialect, seen or DialectsSeen()))
+
+    def read_single_reply(self, data: bytes) -> RpcResult | None:
+        # A subclass may want to see the bytes.
+        if type(self) is not RpcSession or (text := self.only_message(data)) is None:
+            return None
+        try:
+            answer: Any = self.codec.decode(text, True)
+        except RemoteProtocolError:
+            return None
+        return answer if type(answer) is RpcResult else None
 
     def notice(self, reply: Any) -> str | None:
         is_mismatch = isinstance(reply, RpcAnswer) and isinstance(reply.fault, OtherDialect)

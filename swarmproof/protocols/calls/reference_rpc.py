@@ -1,6 +1,7 @@
 """The client's side of the reference server's RPC, a dialect of JSON-RPC whose replies must have an exact format."""
 
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.calls.codec import parse_json
@@ -55,6 +56,14 @@ class RpcAnswer(NamedTuple):
         return Reply(self.request_id, self.payload)
 
 
+class RpcResult(RpcAnswer):
+    """A well-formed reply with an id and without an error."""
+
+    __slots__ = ()
+
+    payload = property(attrgetter("reply.result"))
+
+
 class ReferenceRpcCodec(JsonRpcCodec):
     """A malformed reply is returned with its fault, so that it fails one request instead of the connection."""
 
@@ -89,7 +98,7 @@ class ReferenceRpcCodec(JsonRpcCodec):
             return RpcAnswer(None, None, RemoteProtocolError("reply is a batch nobody asked for"), text)
         if reply.id is not None:
             self._seen.chosen = True
-            return _new_tuple(RpcAnswer, (str(reply.id), reply, None, text))
+            return _new_tuple(RpcResult if reply.error is None else RpcAnswer, (str(reply.id), reply, None, text))
         # Null is what a server answers to a request that it could not read.
         if self._dialect == "call" and (mismatch := self._mismatch(data)):
             return RpcAnswer(None, None, mismatch, text)
