@@ -512,13 +512,15 @@ class BaseConnection:
             self._forget()
 
     def _say_goodbye(self) -> None:
+        is_reply_due = bool(self._pending) or self._strays.has_overdue
         for request_id, call in list(self._pending.items()):
             self._cancel(request_id, call)
         self.session.is_leaving = True
         farewell = self.session.closing()
         if farewell:
             self.send(farewell)
-        if self.is_open and not self.unsent and self.tls_filter is None:
+        # Many TLS servers send nothing more after the end of the stream, so it must not precede a reply that is due.
+        if self.is_open and not self.unsent and (self.tls_filter is None or not (is_reply_due or farewell)):
             _half_close(self.sock)
 
     def _forget(self) -> None:

@@ -244,6 +244,7 @@ class Connection(BaseConnection):
         self.unsent.clear()
         self._out.clear()
         self.sock.close()
+        self.tls_filter = None  # OpenSSL's buffers would otherwise wait for the garbage collector
         self._gone.set()
 
     def close_later(self, drain_s: float = DRAIN_S) -> None:

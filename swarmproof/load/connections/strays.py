@@ -46,6 +46,10 @@ class Strays:
         self._overdue: dict[Any, int] = {}  # request id -> call_ns
         self.streams: Streams | None = None
 
+    @property
+    def has_overdue(self) -> bool:
+        return bool(self._overdue)
+
     def number_of(self, request_id: Any) -> int | None:
         """Return the position of an id among those of this connection, or None for any other id."""
         number = self.session.identify(request_id)

@@ -116,8 +116,8 @@ class TlsFilter:
 
     def _flush(self, sock: socket.socket) -> None:
         data = self._outgoing.read()
-        if data:
-            sock.sendall(data)
+        while data:  # gevent's `sendall` costs a further system call
+            data = data[sock.send(data) :]
 
     def send(self, data: bytes) -> bytes:
         """The encrypted bytes of `data`."""

@@ -3,10 +3,12 @@
 import socket
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 import gevent
+import gevent.ssl
 import pytest
 from gevent.server import StreamServer
 
@@ -24,6 +26,7 @@ from swarmproof.load.recording.failures import (
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE, LATE, MISSING, SHAPE, UNKNOWN_ID
 from swarmproof.users.envelope.session import EnvelopeSession
+from tests.servers.websocket_servers.test_websocket_kinds import make_certificate
 
 DEADLINE_S = 10.0
 
@@ -51,11 +54,13 @@ def serving(handler: Handler) -> Iterator[int]:
 class Client:
     """One connection, with what it reported."""
 
-    def __init__(self, port: int, timeout_s: float = 5.0, new_session: Callable[[], Session] | None = None) -> None:
+    def __init__(
+        self, port: int, timeout_s: float = 5.0, new_session: Callable[[], Session] | None = None, ca_file: str = ""
+    ) -> None:
         self.strays: list[Stray] = []
         self.codec = EnvelopeCodec()
         self.connection = Connection(
-            Endpoint("127.0.0.1", port),
+            Endpoint("127.0.0.1", port, tls=bool(ca_file), ca_file=ca_file),
             new_session or (lambda: EnvelopeSession(EnvelopeCodec())),
             timeout_s=timeout_s,
             on_stray=self.strays.append,
@@ -289,6 +294,29 @@ def test_what_comes_while_closing_is_heard() -> None:
         client.ask()
         client.connection.close(drain_s=DEADLINE_S)
         assert client.kinds == [DUPLICATE]
+
+
+@pytest.mark.parametrize("is_overdue", [False, True])
+def test_a_tls_server_learns_of_the_end_at_once_unless_it_owes_a_reply(tmp_path: Path, is_overdue: bool) -> None:
+    ca, chain = make_certificate(tmp_path)
+    context = gevent.ssl.SSLContext(gevent.ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(chain)
+    ends = []
+
+    def wait_for_the_end(plain: Any) -> None:
+        with context.wrap_socket(plain, server_side=True) as sock:
+            (message,) = receive(sock, EnvelopeCodec(), 1)
+            if not is_overdue:
+                sock.sendall(framed(message))
+            ends.append((sock.recv(1), client.connection.is_open))
+
+    with serving(wait_for_the_end) as port:
+        client = Client(port, 0.01 if is_overdue else DEADLINE_S, ca_file=str(ca))
+        with suppress(ReplyTimeout):
+            client.ask()
+        client.connection.close(drain_s=0.05 if is_overdue else DEADLINE_S)
+        eventually(lambda: bool(ends), "the end")
+    assert ends == [(b"", not is_overdue)]
 
 
 def test_a_reply_to_another_connections_request_is_crossed() -> None:
