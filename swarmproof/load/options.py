@@ -10,6 +10,7 @@ import contextlib
 import functools
 import sys
 from collections.abc import Callable, Iterator
+from functools import lru_cache
 from importlib import resources
 from pathlib import Path
 from typing import Any, Final
@@ -413,13 +414,19 @@ def value(parsed_options: Any, name: str) -> Any:
     given = own_option(parsed_options, name, default)
     check = settings.get("type")
     try:
-        checked = given if check is None else check(str(given))
+        checked = given if check is None else _converted(check, str(given))
     except argparse.ArgumentTypeError as error:
         raise OptionMistake(f"--{name.replace('_', '-')}: {error}") from None
     choices = settings.get("choices")
     if choices is not None and checked not in choices:
         raise OptionMistake(f"--{name.replace('_', '-')}: {checked!r} is not one of {', '.join(choices)}")
     return checked
+
+
+@lru_cache
+def _converted(convert: Callable[[str], Any], text: str) -> Any:
+    """Each new user reads the options again."""
+    return convert(text)
 
 
 def carry_payloads_of(most: int) -> None:

@@ -30,8 +30,7 @@ class _WatchedPolicy(DefaultCookiePolicy):
     """The default policy, which notices when a script changes it in place."""
 
     def __init__(self) -> None:
-        super().__init__()
-        self.has_default_rules = True
+        vars(self).update(vars(DefaultCookiePolicy()), has_default_rules=True)  # without `__setattr__` for each rule
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name != "_now":

@@ -320,9 +320,14 @@ class Statistics:
         now_ns = monotonic_ns()
         if now_ns < self._next_group_ns or somebody_is_awaited():
             return
+        backlog = 0
+        for tally in self._tallies.values():
+            backlog += len(tally.returned)
+        if not 0 < backlog <= MAX_BACKLOG:
+            return
         left = FEW
         for tally in self._tallies.values():
-            if 0 < len(tally.returned) <= MAX_BACKLOG:
+            if left and tally.returned:
                 left -= tally.record_few(left)
         if 0 < left < FEW:  # otherwise there was nothing to record, or more is waiting
             self._next_group_ns = now_ns + self._group_interval_ns

@@ -69,6 +69,7 @@ def is_absolute(url: str) -> bool:
     return _ABSOLUTE.match(url) is not None
 
 
+@lru_cache
 def parse_base(url: str) -> Base:
     """The host of a user class or of `--host`. Raises BadUrl with a sentence for the user."""
     place = locate(url)

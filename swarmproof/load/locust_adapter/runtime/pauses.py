@@ -32,9 +32,9 @@ def watch_sleep(on_wake: Callable[[], None]) -> float | None:
 
     `on_wake` is called just before a sleeping greenlet resumes, for which gevent has no hook.
     """
-    frame = sys._getframe(2)
+    frame, sleep = sys._getframe(2), gevent.sleep
     for _ in range(_FRAMES):
-        if frame.f_code is gevent.sleep.__code__:
+        if frame.f_globals is sleep.__globals__ and frame.f_code is sleep.__code__:  # reading code calls audit hooks
             seconds: float = frame.f_locals["seconds"]
             greenlet = getcurrent()
             greenlet.switch = partial(_wake, greenlet, on_wake)
