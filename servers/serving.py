@@ -15,7 +15,6 @@ greenlet for each connection wraps its handler in `in_greenlet`.
 
 import errno
 import os
-import resource
 import signal
 import socket
 import sys
@@ -215,6 +214,10 @@ def print_line(line: str) -> None:
 
 def raise_descriptor_limit() -> None:
     """One connection is one file descriptor: take all that the system allows this process."""
+    if sys.platform == "win32":
+        return
+    import resource
+
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != hard:
         try:

@@ -19,9 +19,11 @@ from swarmproof.commands.raft import app as raft_app
 from swarmproof.commands.rehearsal import TryCommand, try_
 from swarmproof.commands.worker import worker
 from swarmproof.commands.zoo.commands import app as zoo_app
+from swarmproof.core.portable import system
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.running.api.startup import import_quickly, import_supervisor
 from swarmproof.targets.runtime.home import with_home
+from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.program import Errors, run_as_program
 
 #: The groups of `--help`, in order.
@@ -40,6 +42,10 @@ _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
         zoo_app,
     ),
 }
+#: They start targets or inject faults, whatever their arguments.
+_UNIX_COMMANDS: Final = frozenset(
+    {"explore", "shrink", "up", "fault", "heal", "proxy", "integration-test", "election-test", "raft", "zoo"}
+)
 
 
 def _name_of(command: Callable[..., Any]) -> str:
@@ -128,6 +134,8 @@ def _command_line() -> None:
     has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
     if {"-h", "--help"} & set(sys.argv):
         import_quickly("typer.rich_utils")
+    elif _UNIX_COMMANDS.intersection(sys.argv[1:2]) and not system.IS_UNIX:
+        require_unix(f"`swarmproof {sys.argv[1]}`")
     elif sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan:
         if sys.argv[1] in ("run", "try") and "--dry-run" not in sys.argv:
             from swarmproof.running.launcher.spare import start_spare

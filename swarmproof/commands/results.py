@@ -7,6 +7,7 @@ import typer
 
 from swarmproof.commands.options import Details, Markdown, Quiet, say
 from swarmproof.core.details import ask_for_details
+from swarmproof.core.portable.text import with_patterns_expanded
 from swarmproof.running.api.startup import import_quickly
 
 
@@ -40,6 +41,7 @@ def check(
     """
     import_quickly("swarmproof.report.outcome")
     from swarmproof.judge.claims import known_claims
+    from swarmproof.records.run_directory import follow_latest
     from swarmproof.report.outcome import check_path
     from swarmproof.report.text.printer import Printer
     from swarmproof.report.text.progress_bar import progress_bar
@@ -49,7 +51,7 @@ def check(
         raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(known_claims())}", param_hint="--claims")
     if details:
         ask_for_details()
-    printer = Printer(quiet=quiet)
+    path, printer = follow_latest(path), Printer(quiet=quiet)
     with progress_bar([path], printer):
         code = check_path(
             path, printer, as_json=as_json, model=model, initial=initial, claims=claim, store=not no_store
@@ -85,7 +87,7 @@ def report(
 
     if details:
         ask_for_details()
-    printer = Printer()
+    run_dirs, printer = with_patterns_expanded(run_dirs), Printer()
     with progress_bar(run_dirs, printer):
         report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
         for path in run_dirs if exports else ():
@@ -153,4 +155,4 @@ def trend(
     """
     from swarmproof.systems.reference.f00d_trend import trend as show_trend
 
-    show_trend(reports, say)
+    show_trend(with_patterns_expanded(reports), say)

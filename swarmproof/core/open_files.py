@@ -18,6 +18,14 @@ def raise_descriptor_limit() -> None:
             pass  # macOS names a limit that it does not grant; connecting will tell
 
 
+def max_descriptors() -> int | None:
+    """Return the hard limit, or None if there is none."""
+    if resource is None:
+        return None
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    return None if hard == resource.RLIM_INFINITY else hard
+
+
 def allows_descriptors(count: int) -> bool:
     """Return whether this process may have so many files open."""
     return resource is None or not 0 <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] < count

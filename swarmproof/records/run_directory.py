@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data, remember
 
 RUN_JSON = "run.json"
@@ -61,7 +62,7 @@ class RunDirectory:
     @classmethod
     def open(cls, path: Path | str) -> "RunDirectory":
         """Take an existing run directory. Errors: RunDirectoryError when there is none."""
-        path = Path(path)
+        path = follow_latest(Path(path))
         if not path.exists():
             raise RunDirectoryError(f"there is no run directory {path}; `ls runs/` lists the runs")
         if not path.is_dir():
@@ -110,7 +111,7 @@ class RunDirectory:
         """The parsed file, or None when it does not exist. Errors: RunDirectoryError when it is not JSON."""
         path = self.path / name
         try:
-            value = json.loads(path.read_text(encoding="utf-8"))
+            value = json.loads(system.when_unused(path.read_bytes).decode())
             if name == RUN_JSON:
                 return _without_secrets(_without_checksum(value))  # earlier releases stored secrets
             return value
@@ -139,7 +140,7 @@ def _without_checksum(facts: Any) -> Any:
 def unedited_run_json(run: RunDirectory) -> dict[str, Any] | None:
     """Return run.json as it is stored; None unless it can be read and has the right checksum."""
     with contextlib.suppress(OSError, ValueError, RecursionError):
-        facts = json.loads(run.file(RUN_JSON).read_text(encoding="utf-8"))
+        facts = json.loads(system.when_unused(run.file(RUN_JSON).read_bytes).decode())
         if isinstance(facts, dict) and facts.get(_CHECKSUM) == _with_checksum(facts)[_CHECKSUM]:
             return facts
     return None
@@ -160,10 +161,10 @@ def write_atomically(path: Path, text: str) -> None:
         return
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
-        with os.fdopen(handle, "w", encoding="utf-8") as file:
+        with os.fdopen(handle, "w", encoding="utf-8", newline="") as file:
             file.write(text)
         os.chmod(temporary, 0o644)
-        os.replace(temporary, path)
+        system.when_unused(lambda: os.replace(temporary, path))
     except BaseException:
         Path(temporary).unlink(missing_ok=True)  # Ctrl-C may come when it has taken its place already
         raise
@@ -202,15 +203,20 @@ def _make_unique(root: Path, stem: str) -> Path:
 
 
 def point_latest_at(root: Path, path: Path) -> None:
-    """Move the ``latest`` link in one step; a file of that name which is not ours is left alone."""
+    """Move the ``latest`` link; a file of that name which is not ours is left alone."""
     link = root / LATEST
-    if link.exists() and not link.is_symlink():
-        return
-    temporary = root / f".{LATEST}.{os.getpid()}"
-    temporary.unlink(missing_ok=True)
-    try:
-        temporary.symlink_to(path.relative_to(root))
-        os.replace(temporary, link)
-    except OSError:  # as on file systems without links; no link is better than one to an older run
-        temporary.unlink(missing_ok=True)
-        link.unlink(missing_ok=True)
+    with contextlib.suppress(OSError, ValueError):
+        if link.exists():
+            link.readlink()  # unlike `is_symlink`, it accepts a junction
+        try:
+            system.link_folder(link, path)
+        except OSError:  # as on file systems without links; no link is better than one to an older run
+            link.unlink(missing_ok=True)
+
+
+def follow_latest(path: Path) -> Path:
+    """Return the newest run for a ``latest`` that could not be created, and any other path unchanged."""
+    if path.name != LATEST or os.path.lexists(path):
+        return path
+    runs = (folder.parent for folder in path.parent.glob(f"{'[0-9]' * 8}-{'[0-9]' * 6}-*/operations"))
+    return max(runs, default=path)

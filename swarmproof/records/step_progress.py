@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from swarmproof.core.portable import system
 from swarmproof.records.run_directory import RunDirectory, write_atomically
 from swarmproof.records.steps import observing
 
@@ -97,7 +98,7 @@ def publishing(run: RunDirectory, say: Say | None = None) -> Iterator[None]:
             yield
     finally:
         with contextlib.suppress(OSError):
-            _file(run).unlink()
+            system.when_unused(_file(run).unlink)
 
 
 class ProgressWatch:
@@ -145,6 +146,6 @@ class ProgressWatch:
 
     def _read(self) -> _Progress | None:
         try:
-            return _Progress(*json.loads(_file(self._run).read_bytes())) if self._run else None
+            return _Progress(*json.loads(system.when_unused(_file(self._run).read_bytes))) if self._run else None
         except (OSError, ValueError, TypeError):
             return None

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.portable.text import write_utf8
 from swarmproof.judge import Verdict, judge
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
@@ -161,6 +162,7 @@ def export(path: Path, output: Path | None) -> tuple[int, Path | None]:
     """
     run = RunDirectory.open(path)
     if output is not None and str(output) == "-":
+        write_utf8()
         return write_export(run, sys.stdout), None
     check_run_formats(run)  # before an earlier export is overwritten
     target = output or run.file(EXPORT_NAME)

@@ -32,6 +32,7 @@ from swarmproof.running.plan.schema import Plan
 from swarmproof.running.plan.services import Services
 from swarmproof.running.plan.warnings import warnings
 from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.sockets.ports import claim, free_ports
 from swarmproof.targets.tables import TargetTable
 
@@ -56,6 +57,8 @@ class ResolvedPlan:
 
     def check(self) -> None:
         """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
+        if self.plan.target or self.plan.fault or self.plan.load.kubernetes:
+            require_unix("a plan with targets, faults or workers in pods")
         _ = self.locustfiles, self.schedule, self.network
         load = self.plan.load
         profile = self.profile if load.classes or load.iterations or load.needs_class_rate else None

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS
+from swarmproof.core.redaction.shared_logins import collect_logins
 from swarmproof.faults.kinds.commands import Commands
 from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.probe import PROBE_KEY, Probe
@@ -254,6 +255,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             self.history.close()
         finally:
             SENT_SECRETS.follow(None)
+            collect_logins(None)  # Windows does not delete an open file
             self.guard.close()
             if self.private is not None:
                 self.private.close()

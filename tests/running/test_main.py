@@ -1,4 +1,4 @@
-"""The entry point: on a system that cannot run it one sentence, and nothing of ours is imported before."""
+"""The entry point, and what it imports."""
 
 import subprocess
 import sys
@@ -6,23 +6,6 @@ import sys
 import pytest
 
 from tests.support.processes import ROOT
-
-ON_WINDOWS = """
-import signal, sys
-sys.platform = "win32"
-for name in ("SIGHUP", "SIGKILL"):
-    delattr(signal, name)
-sys.modules["resource"] = sys.modules["fcntl"] = None
-from swarmproof.__main__ import main
-main()
-"""
-
-
-def test_on_windows_it_is_one_sentence() -> None:
-    done = subprocess.run([sys.executable, "-c", ON_WINDOWS], cwd=ROOT, capture_output=True, text=True, check=False)
-    assert done.returncode == 3
-    assert done.stderr.startswith("error: swarmproof runs on Linux and macOS; on Windows use it in WSL")
-    assert done.stderr.count("\n") == 1
 
 
 @pytest.mark.extended

@@ -7,6 +7,7 @@ a thread that gevent does not know, and holds up no user.
 import asyncio
 import functools
 import selectors
+import sys
 from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
@@ -22,10 +23,22 @@ _start_thread: Final = monkey.get_original("_thread", "start_new_thread")
 _look_up: Final = monkey.get_original("socket", "getaddrinfo")
 
 
-class _Selector(selectors.PollSelector):
-    """Waits in the real `poll`, which holds up this thread alone."""
+if sys.platform == "win32":
+    _select: Final = monkey.get_original("select", "select")
 
-    _selector_cls = monkey.get_original("select", "poll")
+    class _Selector(selectors.SelectSelector):
+        """Waits in the real `select`, which reports a failed connection attempt in its third list."""
+
+        def _select(self, readers: Any, writers: Any, _: Any, timeout: float | None = None) -> Any:
+            readable, writable, failed = _select(readers, writers, writers, timeout)
+            return readable, writable + failed, []
+
+else:
+
+    class _Selector(selectors.PollSelector):
+        """Waits in the real `poll`, which holds up this thread alone."""
+
+        _selector_cls = monkey.get_original("select", "poll")
 
 
 class _Loop(asyncio.SelectorEventLoop):

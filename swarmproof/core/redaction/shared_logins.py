@@ -10,6 +10,7 @@ import threading
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction.known import remember_recent
 from swarmproof.core.redaction.sent.collector import SENT
 
@@ -23,13 +24,13 @@ _descriptor: int | None = None
 _offset = 0
 
 
-def collect_logins(path: Path) -> None:
-    """Follow this file, which the load processes get as LOGINS_VARIABLE."""
+def collect_logins(path: Path | None) -> None:
+    """Follow this file, which the load processes get as LOGINS_VARIABLE. None closes the last one."""
     global _descriptor, _offset
     read_logins()
     with _lock:
         previous, _offset = _descriptor, 0
-        _descriptor = os.open(path, os.O_RDONLY)
+        _descriptor = os.open(path, os.O_RDONLY) if path else None
         if previous is not None:
             os.close(previous)
 
@@ -43,7 +44,10 @@ def remember_login(secret: str) -> None:
 
 def _share(secret: str) -> None:
     if path := os.environ.get(LOGINS_VARIABLE):
-        with contextlib.suppress(OSError), open(os.open(path, os.O_WRONLY | os.O_APPEND), "ab", buffering=0) as file:
+        with (
+            contextlib.suppress(OSError),
+            open(system.open_for_appending(path, creates=False), "ab", buffering=0) as file,
+        ):
             if file.tell() < _MAX_FILE_BYTES:
                 file.write(json.dumps(secret).encode() + b"\n")
 
@@ -51,10 +55,10 @@ def _share(secret: str) -> None:
 def read_logins() -> None:
     """Remember those that the load processes have added since the last call."""
     global _offset
-    if _descriptor is None:
-        return
     with _lock:
-        data = os.pread(_descriptor, max(0, os.fstat(_descriptor).st_size - _offset), _offset)
+        if _descriptor is None:
+            return
+        data = system.read_at(_descriptor, max(0, os.fstat(_descriptor).st_size - _offset), _offset)
         _offset += data.rfind(b"\n") + 1
         for line in data.split(b"\n")[:-1]:
             with contextlib.suppress(ValueError):  # cut by a full disk

@@ -30,7 +30,7 @@ from swarmproof.targets.runtime.process import describe_log
 
 POLL_S = 0.02
 #: After these a process is expected to exit, and gets as long to drain as Kubernetes gives it.
-STOP_SIGNALS = (Signals.SIGTERM, Signals.SIGINT, Signals.SIGQUIT, Signals.SIGKILL)
+STOP_SIGNALS = tuple(one for one in Signals if one.name in ("SIGTERM", "SIGINT", "SIGQUIT", "SIGKILL"))
 DRAIN_WITHIN_S = 30.0
 #: After any other signal, a process that is still running by then has handled it.
 SURVIVES_AFTER_S = 2.0

@@ -5,7 +5,6 @@ refusal. So the next one is tried soon, beside it (RFC 8305, "happy eyeballs").
 """
 
 import errno
-import os
 import socket
 from collections.abc import Sequence
 from typing import Any, Final
@@ -14,6 +13,7 @@ import gevent
 import gevent.socket
 from gevent.queue import Empty, SimpleQueue
 
+from swarmproof.core.portable import system
 from swarmproof.load.fleet.startup.host_table import is_placeholder
 
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
@@ -32,7 +32,7 @@ def connect_to(family: int, address: Any) -> socket.socket:
             gevent.socket.wait_write(sock.fileno())
             problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if problem:
-            raise OSError(problem, os.strerror(problem))
+            raise system.socket_error(problem)
     except BaseException:
         sock.close()
         raise

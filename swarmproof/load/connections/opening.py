@@ -119,7 +119,7 @@ def _told(error: RemoteProtocolError) -> str:
 
 def loss(error: OSError) -> str:
     """How a connection was lost, as failure text."""
-    if error.errno in (errno.ECONNRESET, errno.EPIPE):
+    if error.errno in (errno.ECONNRESET, errno.EPIPE, errno.ECONNABORTED):  # the last is EPIPE on Windows
         return RESET_BY_SERVER
     if error.errno == errno.ETIMEDOUT:
         return "connection timed out"

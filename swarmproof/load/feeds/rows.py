@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple, TextIO
 
 import orjson
 
+from swarmproof.core.portable import system
 from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.stray_rows import StrayRows
@@ -20,7 +21,6 @@ from swarmproof.load.feeds.tables import read_table
 from swarmproof.load.fleet.setups.values import encode
 from swarmproof.load.fleet.startup.script_output import announce_warning
 from swarmproof.load.rehearsal.hooks import Rehearsal
-from swarmproof.records.storage.files import read_at
 from swarmproof.records.storage.values import LimitError, read_json
 
 logger = logging.getLogger(__name__)
@@ -80,7 +80,7 @@ class Rows:
 
     def _read(self, place: int) -> bytes:
         start = self._ends[place]
-        return read_at(self._file.fileno(), self._ends[place + 1] - start, start)
+        return system.read_at(self._file.fileno(), self._ends[place + 1] - start, start)
 
 
 class SetupRows:

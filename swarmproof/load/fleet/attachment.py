@@ -18,6 +18,7 @@ from locust.runners import WorkerRunner
 
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.core.portable import system
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
@@ -133,6 +134,7 @@ def _extend_web_ui(extension: Commander) -> None:
     gevent.spawn(check_login)
 
 
+system.request_precise_timers()
 secure_channel()
 admit_workers()
 introduce_workers()

@@ -14,6 +14,8 @@ import sys
 from importlib import import_module
 from pathlib import Path
 
+from swarmproof.core.portable import system
+from swarmproof.core.portable.text import escape_unencodable, write_utf8
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import (
@@ -40,7 +42,10 @@ def main() -> None:
     """Run the job that the environment names, or else Locust with the arguments of the command line."""
     if sys.argv[1:] == ["--swarmproof-spare"]:
         _wait_as_spare()
-    job = take_job()
+    system.accept_signals()
+    if job := take_job():
+        write_utf8()
+    escape_unencodable()
     if isinstance(job, InspectJob):
         inspect_and_exit(job)
     if job is None:
@@ -111,6 +116,10 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
 def _import_with_extension() -> None:
     import_locust_quickly("swarmproof.load.fleet.extension")
     host_table.install()
+    if not system.IS_UNIX:
+        from swarmproof.load.locust_adapter.runtime.windows_signals import deliver_sigterm
+
+        deliver_sigterm()
     if root := os.environ.pop(COPY_VARIABLE, None):
         from swarmproof.load.fleet.distributed.worker_files import ProjectCopy
 

@@ -44,7 +44,7 @@ class _Listeners:
         walk_task_sets()
         intercept_sleeps(ScriptSleeps(journal, self._limits).sleeping)
         gevent.Greenlet.add_spawn_callback(journal.on_spawn)
-        debug_on(DebuggerConsole(self._job.commands_pipe), self._on_break)
+        debug_on(DebuggerConsole(self._job.commands_file), self._on_break)
         prepend_listener(events.init, self._before_init)
         after_listeners(events.init, self._after_init)
         prepend_listener(events.request, journal.on_request)

@@ -1,7 +1,6 @@
 """Stops a step that takes too long, whether it waits, computes, or catches every exception."""
 
 import contextlib
-import signal
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -11,6 +10,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.core.portable import system
 from swarmproof.load.fleet.recording.script_exceptions import is_users
 from swarmproof.load.rehearsal.hooks import Rehearsal
 
@@ -58,12 +58,10 @@ class TimeLimits:
     def enforced(self) -> Iterator[None]:
         timer = gevent.get_hub().loop.timer(_POLL_S, _POLL_S)
         timer.start(self._stop_waiting)
-        signal.signal(signal.SIGALRM, self._stop_busy)
-        signal.setitimer(signal.ITIMER_REAL, self.limit_s, _POLL_S)
         try:
-            yield
+            with system.interrupting(self._stop_busy, self.limit_s, _POLL_S):
+                yield
         finally:
-            signal.setitimer(signal.ITIMER_REAL, 0)
             timer.close()
 
     def _stop_waiting(self) -> None:

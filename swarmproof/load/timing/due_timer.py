@@ -12,6 +12,7 @@ The timerfd is never read: once it has expired it stays readable, which keeps th
 """
 
 import ctypes
+import math
 import os
 import sys
 from collections.abc import Callable
@@ -20,7 +21,7 @@ from typing import Any, Final
 
 from gevent import get_hub
 
-from swarmproof.core.units import NS_PER_S
+from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.timing.loop_watchers import before_poll
 
 _CLOCK_MONOTONIC: Final = 1
@@ -83,8 +84,9 @@ class DueTimer:
             if self._watcher is not None:
                 self._watcher.close()
             self._loop.update_now()  # its clock stands still within a turn, and the timer would be early by that
-            self._watcher = self._loop.timer(max(0, due_ns - monotonic_ns()) / NS_PER_S)
-            self._watcher.start(self._on_due)
+            # libuv rounds down to milliseconds, and so may be early.
+            self._watcher = self._loop.timer(math.ceil(max(0, due_ns - monotonic_ns()) / NS_PER_MS) / 1000)
+            self._watcher.start(self._on_timer, due_ns)
             return
         _awake.discard(self)
         self._due_ns = due_ns = due_ns if due_ns > 0 else 1
@@ -106,6 +108,12 @@ class DueTimer:
             os.close(self._fd)
             self._fd = -1
             _awake.discard(self)
+
+    def _on_timer(self, due_ns: int) -> None:
+        if monotonic_ns() < due_ns:
+            self.set(due_ns)
+        else:
+            self._on_due()
 
     def _on_readable(self) -> None:
         now_ns, due_ns = monotonic_ns(), self._due_ns

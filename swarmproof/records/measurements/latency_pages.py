@@ -14,10 +14,10 @@ from typing import IO, Final
 
 import msgpack
 
+from swarmproof.core.portable import system
 from swarmproof.core.yielding import give_way, interruptible
 from swarmproof.records.measurements.histogram import Histogram, HistogramSum, Packed
 from swarmproof.records.measurements.latency_recorder import RESPONSE, SERVICE
-from swarmproof.records.storage.files import read_at, write_at
 
 logger = logging.getLogger(__name__)
 
@@ -166,7 +166,7 @@ class Pages:
         data = msgpack.packb(index.unwritten[number])
         done = 0
         while done < len(data):
-            done += write_at(self._file.fileno(), data[done:], self._file_bytes + done)
+            done += system.write_at(self._file.fileno(), data[done:], self._file_bytes + done)
         size_bytes = self._unwritten.pop((operation, number))
         index.extents[number] = index.extents.get(number, b"") + _EXTENT.pack(done, self._file_bytes, size_bytes)
         self._file_bytes += done
@@ -182,7 +182,7 @@ class Pages:
             return self._cached[page][0]
         found, size_bytes = dict(index.unwritten.get(number, {})), self._unwritten.get(page, 0)
         for length, offset, extent_bytes in _EXTENT.iter_unpack(index.extents[number]):
-            data = read_at(self._file.fileno(), length, offset)
+            data = system.read_at(self._file.fileno(), length, offset)
             size_bytes += extent_bytes
             for second, rows in msgpack.unpackb(data, use_list=False, strict_map_key=False).items():
                 found[second] = found.get(second, ()) + rows

@@ -27,6 +27,8 @@ from typing import Any, Final, TypedDict
 
 import numpy as np
 
+from swarmproof.core.portable import system
+
 # The required latency, and the stricter goal.
 P95_THRESHOLD_MS: Final = 300.0
 P99_THRESHOLD_MS: Final = 800.0
@@ -294,7 +296,7 @@ def write_report(report: PerformanceReport, path: Path) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f".{path.name}.{os.getpid()}")
     draft.write_text(json.dumps(report, indent=2) + "\n", encoding="utf-8")
-    draft.replace(path)
+    system.when_unused(lambda: draft.replace(path))
 
 
 def read_report(path: Path) -> PerformanceReport:

@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.portable import system
 from swarmproof.records.histories.writers import Written
 from swarmproof.records.run.run_info import FinalRead
 from swarmproof.records.run_directory import RunDirectory, write_atomically
@@ -52,7 +53,7 @@ class ReadStatus:
     def read(cls, run: RunDirectory) -> "ReadStatus | None":
         """Return the status, or None if the test has not begun or has nothing to read."""
         try:
-            return cls(**json.loads(_status_file(run).read_bytes()))
+            return cls(**json.loads(system.when_unused(_status_file(run).read_bytes)))
         except (OSError, ValueError, TypeError):
             return None
 
@@ -93,7 +94,7 @@ def write_task(task: Path, stores: Sequence[Written] = ()) -> None:
 
 def read_task(task: Path) -> list[Written]:
     """Return the stores that a task file lists. Raises OSError."""
-    return [Written.from_json(one) for one in json.loads(task.read_bytes())]
+    return [Written.from_json(one) for one in json.loads(system.when_unused(task.read_bytes))]
 
 
 def write_answers(task: Path, answers: Sequence[dict[str, Any]]) -> None:
@@ -104,7 +105,7 @@ def write_answers(task: Path, answers: Sequence[dict[str, Any]]) -> None:
 def read_answers(task: Path, stores: Sequence[Written], problem: str) -> list[dict[str, Any]]:
     """Return what `write_answers` has stored. If that is missing, every store gets an entry that names `problem`."""
     try:
-        answers: list[dict[str, Any]] = json.loads(task.with_suffix(ANSWER_SUFFIX).read_bytes())
+        answers: list[dict[str, Any]] = json.loads(system.when_unused(task.with_suffix(ANSWER_SUFFIX).read_bytes))
     except (OSError, ValueError):
         return [failed(store, problem or "nothing was read") for store in stores]
     return answers

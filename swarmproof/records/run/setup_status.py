@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 from typing import NamedTuple
 
+from swarmproof.core.portable import system
 from swarmproof.records.run_directory import RunDirectory, write_atomically
 
 
@@ -26,7 +27,7 @@ class SetupStatus(NamedTuple):
     @classmethod
     def read(cls, run: RunDirectory) -> "SetupStatus":
         try:
-            return cls(*json.loads(_file(run).read_bytes()))
+            return cls(*json.loads(system.when_unused(_file(run).read_bytes)))
         except (OSError, ValueError, TypeError):
             return cls()
 

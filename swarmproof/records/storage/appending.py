@@ -13,7 +13,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from swarmproof.records.storage.files import open_for_appending
+from swarmproof.core.portable import system
 
 logger = logging.getLogger("swarmproof.records")
 
@@ -42,7 +42,7 @@ class Appender:
         try:
             if path.parent.name in PROCESS_FOLDERS:
                 path.parent.mkdir(exist_ok=True)
-            self._fd = open_for_appending(path)
+            self._fd = system.open_for_appending(path)
         except OSError as error:
             note_stopped(path, error_name(error))
 

@@ -16,6 +16,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.portable import system
+from swarmproof.core.portable.text import write_utf8
 from swarmproof.core.redaction import redact, remember
 from swarmproof.core.registry import plugin_failure
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
@@ -39,29 +41,19 @@ def stop(pid: int, has_ended: Callable[[float], object], directory: Path | None 
             if is_stalled := watch.is_stalled():
                 with contextlib.suppress(OSError, ValueError):  # stderr may be closed
                     print(f"warning: the supervisor {watch.describe_stall()} and was killed", file=sys.stderr)
-            os.kill(pid, signal.SIGKILL if is_stalled else signal.SIGTERM)
+            system.signal_process(pid, system.KILL if is_stalled else signal.SIGTERM)
             has_ended(SIGNAL_EVERY_S)
 
 
 def _stop_with(caller: int, directory: Path) -> None:
-    # Polled, because a pipe would be kept open by any process that the caller has forked.
-    while os.getppid() == caller:
-        time.sleep(0.1)
+    system.wait_for_parent(caller)
     stop(os.getpid(), time.sleep, directory)
 
 
-def _close_inherited() -> None:
-    for descriptor in map(int, os.listdir("/dev/fd")):
-        with contextlib.suppress(OSError):
-            if descriptor > 2 and os.get_inheritable(descriptor):
-                os.close(descriptor)
-
-
 def _serve() -> None:
-    # To heal its faults, it must outlive a signal to the caller's process group. conda's posix_spawn has no `setsid`.
-    os.setsid()
-    _close_inherited()
-    with open(os.dup(0), "r+", encoding="ascii") as channel, open(os.devnull) as nothing:
+    system.detach()  # to heal its faults, it must outlive a signal to the caller's process group
+    system.accept_signals()
+    with open(os.dup(0), "r+", encoding="ascii") as channel, open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
         request = json.load(channel)
         _run(request, lambda **reply: print(json.dumps(reply, default=str), file=channel, flush=True))
@@ -104,5 +96,6 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
 
 
 if __name__ == "__main__":
+    write_utf8()
     redact_logs()
     run_as_program(_serve)

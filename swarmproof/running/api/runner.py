@@ -1,11 +1,11 @@
 """`run_plan`. The supervisor needs signals and real threads, so it gets a process of its own."""
 
 import codecs
+import io
 import json
 import math
 import os
-import posix
-import signal
+import sys
 import tempfile
 import time
 from collections.abc import Mapping
@@ -16,6 +16,8 @@ from typing import Any, Final, Unpack
 from pydantic import TypeAdapter
 
 from swarmproof.core.fleet_key import key_environment
+from swarmproof.core.portable import system
+from swarmproof.core.portable.text import encodable
 from swarmproof.running.api import child
 from swarmproof.running.api.errors import OverrideError, RunError, RunTimeout
 from swarmproof.running.api.options import RunOptions, as_json, check_options
@@ -86,43 +88,33 @@ def run_in_child(
 
 
 def _replies(channel: int, offset: int) -> dict[str, Any]:
-    *lines, _ = os.pread(channel, os.fstat(channel).st_size, offset).split(b"\n")
+    *lines, _ = system.read_shared(channel, os.fstat(channel).st_size, offset).split(b"\n")
     return {key: value for line in lines for key, value in json.loads(line).items()}
 
 
 class _Process:
-    """Uses `posix`: gevent's `subprocess` and `os` take over SIGCHLD, reap every child, and fail in native threads."""
+    """The supervisor's process, and the end of its output."""
 
     def __init__(self, channel: int, output: int, env: Mapping[str, str], *, quiet: bool) -> None:
         self.quiet, self.is_stopping = quiet, False
         self.output = ""
         self._file, self._offset, self._ended = output, 0, False
-        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
-        command = own_program(child.__name__)
-        self.pid = posix.posix_spawn(
-            command[0],
-            command,
-            {**os.environ, **own_environment(), **key_environment(), **env},
-            file_actions=[(os.POSIX_SPAWN_DUP2, file, to) for to, file in enumerate((channel, output, output))],
-            setsigmask=(),
-            setsigdef=(signal.SIGCHLD, signal.SIGTERM),
-        )
+        self._decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
+        variables = {**os.environ, **own_environment(), **key_environment(), **env}
+        self.pid = system.spawn(own_program(child.__name__), variables, channel, output)
 
     def wait(self, seconds: float) -> bool:
         """Whether it has ended within that time."""
         deadline = time.monotonic() + seconds
         while True:
-            try:
-                self._ended = self._ended or posix.waitpid(self.pid, os.WNOHANG)[0] != 0
-            except ChildProcessError:  # the caller's own SIGCHLD handling has reaped it
-                self._ended = True
-            while data := os.pread(self._file, _KEPT_OUTPUT, self._offset):
+            self._ended = self._ended or system.reap(self.pid)
+            while data := system.read_shared(self._file, _KEPT_OUTPUT, self._offset):
                 self._offset += len(data)
                 text = self._decoder.decode(data)
                 self.output = (self.output + text)[-_KEPT_OUTPUT:]
                 if not self.quiet:
                     with suppress(Exception) if self.is_stopping else nullcontext():  # printing may be what failed
-                        print(text, end="", flush=True)
+                        print(encodable(text, sys.stdout), end="", flush=True)
             if self._ended or time.monotonic() >= deadline:
                 return self._ended
             time.sleep(_POLL_S)

@@ -6,13 +6,12 @@ That takes a process of its own, because importing Locust patches the standard l
 import contextlib
 import json
 import os
-import signal
-import subprocess
 import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import remember_secret
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.load.fleet.startup.arguments import Answer, LocustfileInfo, Question
@@ -29,21 +28,19 @@ _TAIL_BYTES: Final = 16 * 1024
 def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> Answer:
     """Import the locustfile with the additional variables `env`, and sort the command line. Raises TargetError."""
     with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
-        job = job_environment(InspectJob(question, result.fileno()))
-        with subprocess.Popen(
+        job = job_environment(InspectJob(question, result_fd=0))  # Windows passes on only the standard streams
+        with system.start_group(
             own_program(LOCUST_PROGRAM),
-            stdin=subprocess.DEVNULL,
+            stdin=result,
             stdout=log,
             stderr=log,
-            pass_fds=[result.fileno()],
             env={**os.environ, **(env or {}), **own_environment(env), **job},
-            start_new_session=True,
         ) as process:
             try:
-                process.wait()
+                system.wait_for(process)
             finally:  # also what the locustfile has started
                 with contextlib.suppress(ProcessLookupError, PermissionError):
-                    os.killpg(process.pid, signal.SIGKILL)
+                    system.signal_group(process.pid, system.KILL)
         result.seek(0)
         found = json.loads(result.read() or "{}")
         lines = read_tail(log, _TAIL_BYTES).splitlines()
@@ -54,7 +51,7 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         for secret in answer.secrets:
             remember_secret(secret)
         return answer
-    if process.returncode == -signal.SIGALRM:
+    if process.returncode == system.TIMED_OUT:
         raise TargetError(f"importing the locustfile took more than {IMPORT_WITHIN_S} s")
     raise TargetError(
         found.get("refused") or why_not_loaded(lines) or f"the locustfile cannot be run: {last_words(lines)}"

@@ -7,7 +7,6 @@ otherwise it is discarded. This module is imported first and must stay light.
 import contextlib
 import json
 import os
-import resource
 import subprocess
 from collections.abc import Mapping, Sequence
 from typing import IO, Any, NamedTuple
@@ -28,6 +27,8 @@ _spares: list[_Spare] = []
 
 def _inherited() -> object:
     """Return what a child inherits and the supervisor may change before the load."""
+    import resource
+
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     return os.getcwd(), dict(os.environ), os.readlink("/proc/self/ns/net"), limits
 

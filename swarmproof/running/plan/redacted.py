@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.running.plan.errors import Place, PlanError
 from swarmproof.running.plan.text import read_plan_text
@@ -52,7 +53,7 @@ def format_without_secrets(values: Values, original: Path | None, home: Path | N
         and original is not None
         and _values_in(original, stored, removed) == {place: before.get(place) for place in removed}
     ):
-        table["original"] = os.path.relpath(original.resolve(), home.resolve()) if home else str(original.resolve())
+        table["original"] = relative_path(original.resolve(), home.resolve()) if home else str(original.resolve())
     return format_plan(stored | {TABLE: table})
 
 

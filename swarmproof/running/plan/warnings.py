@@ -1,8 +1,8 @@
 """Warnings before a run, such as about a fault that is due after its end, or a threshold that needs that fault."""
 
-import resource
 from collections.abc import Sequence
 
+from swarmproof.core.open_files import max_descriptors
 from swarmproof.faults.scheduling.schedule import FaultSpec, ScheduledFault
 from swarmproof.judge.traffic.idle_pods import why_some_are_idle
 from swarmproof.records.periods import show_s
@@ -110,10 +110,10 @@ def _first_s(spec: FaultSpec) -> float:
 
 def _too_few_descriptors(plan: Plan, remote_workers: int) -> list[str]:
     """Each connection is an open file, here and in the server."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    most = max_descriptors()
     wanted = plan.load.users // max(plan.load.workers + remote_workers, 1) + OTHER_DESCRIPTORS
     runs_elsewhere = plan.load.kubernetes or (remote_workers and not plan.load.workers)
-    if most == resource.RLIM_INFINITY or wanted <= most or runs_elsewhere:
+    if most is None or wanted <= most or runs_elsewhere:
         return []
     return [
         f"{plan.load.users} users need {wanted} open files in one process, and the system allows {most}: "

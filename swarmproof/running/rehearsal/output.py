@@ -7,6 +7,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.load.fleet.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput
 from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Finished, Step, read_entry
@@ -20,13 +21,13 @@ _MAX_SCRIPT_LINES: Final = 100
 
 
 class StepOutput(ScriptOutput):
-    """It creates `pipe`, from which the debugger reads."""
+    """It creates the file `commands`, from which the debugger reads."""
 
-    def __init__(self, log: Path, pipe: Path, printer: Printer, *, is_verbose: bool) -> None:
+    def __init__(self, log: Path, commands: Path, printer: Printer, *, is_verbose: bool) -> None:
         super().__init__([], printer.say)
         self._log, self._printer, self._is_verbose = log, printer, is_verbose
-        os.mkfifo(pipe, 0o600)
-        self._commands_fd = os.open(pipe, os.O_RDWR)
+        commands.touch(0o600)
+        self._commands = commands
         self._offset = self._script_lines = 0
         self.tally = Tally()
         self._heading = ""
@@ -40,7 +41,7 @@ class StepOutput(ScriptOutput):
     def close(self) -> None:
         """This also ends a debugger that waits."""
         self._is_closed = True
-        os.close(self._commands_fd)
+        system.when_unused(self._commands.unlink)
 
     def show_new(self) -> None:
         with self._log.open("rb") as log:
@@ -93,4 +94,5 @@ class StepOutput(ScriptOutput):
         StallTimer.restart_all()
         if command.strip() in ("q", "quit", "exit"):  # Locust would catch the debugger's exception, and go on
             raise KeyboardInterrupt
-        os.write(self._commands_fd, f"{command}\n".encode(errors="replace"))
+        with self._commands.open("ab") as commands:
+            commands.write(f"{command}\n".encode(errors="replace"))

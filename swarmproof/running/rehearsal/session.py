@@ -104,15 +104,15 @@ def _without_load(request: RunRequest, *, is_verbose: bool) -> RunRequest:
 
 
 def _run_locust(request: RunRequest, options: TryOptions, supervisor: Supervisor, printer: Printer) -> StepOutput:
-    run, pipe = supervisor.run, supervisor.run.file("debugger")
+    run, commands = supervisor.run, supervisor.run.file("debugger")
     write_run_info(
         run, RunInfo.from_json(facts_at_start(request.name, request.plan, request.text, (), supervisor.targets))
     )
-    job = partial(TryJob, commands_pipe=str(pipe), **options._asdict())
+    job = partial(TryJob, commands_file=str(commands), **options._asdict())
     load = describe_load(request, request.resolved.scenario, supervisor.targets)
     fleet = LocustFleet(run, load, supervisor.guard, printer.say, job, has_services=bool(supervisor.targets))
     reads = ReadPhase(run, supervisor, fleet)
-    output = fleet.output = StepOutput(fleet.commander.log_path, pipe, printer, is_verbose=options.is_verbose)
+    output = fleet.output = StepOutput(fleet.commander.log_path, commands, printer, is_verbose=options.is_verbose)
     traffic = watch_if_needed(supervisor, fleet.processes, may_stray=True)
     try:
         with traffic or nullcontext():

@@ -1,7 +1,6 @@
 """The result of a series: facts, one table and lists, the same in the console, HTML and Markdown; and its JSON."""
 
 import json
-import os
 import re
 import shlex
 import shutil
@@ -13,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
+from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import redact, redact_data
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run_directory import write_atomically
@@ -139,7 +139,7 @@ def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) ->
         folder / SUMMARY_MARKDOWN: _markdown(summary, ""),
     }
     if also_markdown is not None:
-        files[also_markdown] = _markdown(summary, f"{os.path.relpath(folder, also_markdown.parent)}/")
+        files[also_markdown] = _markdown(summary, f"{relative_path(folder, also_markdown.parent)}/")
     for path, text in files.items():
         try:
             write_atomically(path, text)

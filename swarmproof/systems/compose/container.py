@@ -13,6 +13,7 @@ from pathlib import Path
 from signal import Signals
 from typing import Any, Final, NamedTuple
 
+from swarmproof.faults.kinds.signals import STOP_SIGNALS
 from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
@@ -35,7 +36,6 @@ DEFAULT_GRACE_S: Final = 10.0
 _FIRST_DELAY_S, _LONGEST_DELAY_S, _STABLE_S = 0.1, 60.0, 10.0
 #: An exit this soon after a signal such as HUP is its result.
 _SIGNAL_ACTS_WITHIN_S: Final = 2.0
-_STOP_SIGNALS: Final = (Signals.SIGTERM, Signals.SIGINT, Signals.SIGQUIT, Signals.SIGKILL)
 _BROKEN_STREAM: Final = (OSError, HTTPException, ValueError)
 
 
@@ -251,7 +251,7 @@ class Container:
         if self.pid is None:
             return False
         self._end_is_wanted |= ends_it
-        stops = number in (*_STOP_SIGNALS, self.end_signal)
+        stops = number in (*STOP_SIGNALS, self.end_signal)
         self._signalled_until = math.inf if stops else time.monotonic() + _SIGNAL_ACTS_WITHIN_S
         return self._request("kill", signal=number.name)
 

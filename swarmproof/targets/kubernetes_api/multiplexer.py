@@ -8,12 +8,9 @@ is killed, because a response that ends with its connection would look complete.
 """
 
 import errno
-import fcntl
-import resource
 import selectors
 import socket
 import struct
-import termios
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -43,6 +40,8 @@ _HEAD = struct.Struct("!BQI")
 
 def allow_connections() -> None:
     """Raise this process's limit of open files as far as the connections need."""
+    import resource
+
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     with suppress(OSError, ValueError):
         if 0 < soft < _MAX_DESCRIPTORS:
@@ -249,6 +248,9 @@ class _Connection:
 
     def _is_flushed(self) -> bool:
         """Whether a reset would discard nothing that the peer should get."""
+        import fcntl
+        import termios
+
         if self._is_connecting or self._undelivered:
             return self._is_connecting
         with suppress(OSError):

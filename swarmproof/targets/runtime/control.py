@@ -1,7 +1,8 @@
 """The control channel: a Unix socket (mode 0600) that the run directory points to, one JSON line there, one back.
 
 Only the user who started the supervisor is answered: the file mode keeps others out, and on Linux the kernel is asked
-who is at the other end (SO_PEERCRED), so a mode that was changed does not help a stranger.
+who is at the other end (SO_PEERCRED), so a mode that was changed does not help a stranger. On Windows,
+`token_sockets` takes the place of both.
 """
 
 import contextlib
@@ -16,9 +17,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data
-from swarmproof.records.run_directory import CONTROL_SOCKET, LATEST, RunDirectory
-from swarmproof.targets.runtime.sockets.unix_sockets import connect, listen, reserve
+from swarmproof.records.run_directory import CONTROL_SOCKET, LATEST, RunDirectory, follow_latest
+from swarmproof.targets.runtime.sockets import token_sockets, unix_sockets
 
 Request = dict[str, Any]
 Reply = dict[str, Any]
@@ -30,6 +32,8 @@ MAX_CONNECTIONS = 16
 ACCEPT_AGAIN_S = 0.05
 # A Unix socket whose backlog is full refuses at once instead of letting the caller wait.
 BACKLOG = 128
+
+_sockets = unix_sockets if system.IS_UNIX else token_sockets
 
 
 class ControlError(Exception):
@@ -51,8 +55,8 @@ class ControlServer:
         self._closing = False
         self._folder: Path | None = None
         try:
-            self._folder = reserve(self.path, protect)
-            self._listener = listen(self.path, BACKLOG)
+            self._folder = _sockets.reserve(self.path, protect)
+            self._listener = _sockets.listen(self.path, BACKLOG)
         except OSError as error:
             self._remove_files()
             raise ControlError(f"cannot create the control socket: {error.strerror or error}") from error
@@ -73,7 +77,7 @@ class ControlServer:
     def _remove_files(self) -> None:
         if self._folder is not None:
             shutil.rmtree(self._folder, ignore_errors=True)
-            self.path.unlink(missing_ok=True)
+            system.when_unused(lambda: self.path.unlink(missing_ok=True))
 
     def _serve(self) -> None:
         while not self._closing:
@@ -93,12 +97,13 @@ class ControlServer:
         try:
             with connection:
                 connection.settimeout(READ_WITHIN_S)
+                is_ours = self._is_from_our_user(connection)
                 # Read in any case: one who is refused while still sending would see a broken pipe, not the reason.
                 try:
                     line = _read_line(connection)
                 except OSError:  # it said nothing for so long
                     line = b""
-                if not may_speak(connection):
+                if not is_ours:
                     reply: Reply = {"error": "this supervisor belongs to another user"}
                 else:
                     reply = self._reply_to(line)
@@ -106,6 +111,9 @@ class ControlServer:
                     connection.sendall(json.dumps(redact_data(reply), default=str).encode() + b"\n")
         finally:
             self._slots.release()
+
+    def _is_from_our_user(self, connection: socket.socket) -> bool:
+        return may_speak(connection) if _sockets is unix_sockets else token_sockets.has_token(connection, self.path)
 
     def _reply_to(self, line: bytes) -> Reply:
         try:
@@ -123,7 +131,7 @@ class ControlServer:
 def ask(run: RunDirectory, request: Request, timeout_s: float = 60.0) -> Reply:
     """Send one request to the supervisor of `run`. Errors: ControlError, also when it answered with an error."""
     try:
-        with connect(run.file(CONTROL_SOCKET), timeout_s) as connection:
+        with _sockets.connect(run.file(CONTROL_SOCKET), timeout_s) as connection:
             connection.sendall(json.dumps(request).encode() + b"\n")
             line = _read_line(connection)
     except PermissionError as error:
@@ -152,9 +160,9 @@ def find_run(path: Path | None, root: Path) -> RunDirectory:
     """
     if path is None:
         for run in _supervised_runs(root):
-            with contextlib.suppress(OSError), connect(run.file(CONTROL_SOCKET), READ_WITHIN_S):
+            with contextlib.suppress(OSError), _sockets.connect(run.file(CONTROL_SOCKET), READ_WITHIN_S):
                 return run
-    chosen = path or root / LATEST
+    chosen = follow_latest(path or root / LATEST)
     if not chosen.is_dir():
         where = f"{chosen}" if path else f"{root}/"
         raise ControlError(

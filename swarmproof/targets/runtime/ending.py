@@ -6,9 +6,9 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from types import FrameType
 
-# Windows has no SIGHUP, and the judge of a plain `locust` run also works there.
-_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()
-_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
+from swarmproof.core.portable import system
+
+_SIGNALS = (signal.SIGINT, signal.SIGTERM, system.HANGUP)
 
 
 class Terminated(BaseException):
@@ -25,19 +25,19 @@ class Interrupted(KeyboardInterrupt):
 
 def is_hangup_ignored() -> bool:
     """Whether this process runs under `nohup` or the like."""
-    return any(signal.getsignal(number) == signal.SIG_IGN for number in _HANGUP)
+    return signal.getsignal(system.HANGUP) == signal.SIG_IGN
 
 
 def terminating_signals() -> tuple[signal.Signals, ...]:
     """Return SIGTERM, and SIGHUP unless it is ignored."""
-    return (signal.SIGTERM,) if is_hangup_ignored() else (signal.SIGTERM, *_HANGUP)
+    return (signal.SIGTERM,) if is_hangup_ignored() else (signal.SIGTERM, system.HANGUP)
 
 
 def install_signal_handlers() -> None:
     """Turn the `terminating_signals` into Terminated, in the main thread."""
 
     def raise_terminated(number: int, _frame: FrameType | None) -> None:
-        if number in _HANGUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
+        if number == system.HANGUP:  # the shell and the kernel each send one; the second would interrupt the cleanup
             signal.signal(number, lambda _number, _frame: None)
         raise Terminated
 

@@ -1,7 +1,6 @@
 """The exit status of a process that another one reaps. Linux keeps it for holders of a pidfd since version 6.15."""
 
 import ctypes
-import fcntl
 import os
 import struct
 import sys
@@ -35,6 +34,8 @@ class ExitStatus:
 
     def read(self) -> int | None:
         """Return it as wait(2) does; None if the process has not been reaped, or the kernel does not tell."""
+        import fcntl
+
         if self._descriptor is not None:
             with suppress(OSError):
                 mask, status = _INFO.unpack(fcntl.ioctl(self._descriptor, _GET_INFO, _INFO.pack(_INFO_EXIT, 0)))

@@ -3,7 +3,8 @@
 Two nets, one above the other. (1) On Linux a keeper (keeper.py) stays above each program and hears from the kernel when
 its parent *thread* dies; therefore one thread, which lives as long as the guard, does all the starting. (2) A watchdog
 process holds a pipe from us and ends everything that is registered when it closes. Either net alone holds on Linux. The
-second holds everywhere, but elsewhere it knows only the process group of each program.
+second holds everywhere, but elsewhere it knows only the process group of each program. On Windows, the kernel ends
+the groups, and the watchdog only removes files.
 """
 
 import contextlib
@@ -20,6 +21,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import IO, Any
 
+from swarmproof.core.portable import system
 from swarmproof.targets.runtime.accounts import account_for
 from swarmproof.targets.runtime.sockets.redirects import Redirect, local_hosts
 from swarmproof.targets.runtime.tree import ProcessTree
@@ -39,21 +41,22 @@ _Job = tuple[Callable[[], ProcessTree], "Future[ProcessTree]"]
 
 def needs_privileges(command: str) -> bool:
     """Whether a command line uses sudo or the like, which a process with redirected ports cannot."""
-    return os.geteuid() != 0 and bool(re.search(r"(?<![\w.-])(sudo|doas|pkexec)\s", command))
+    return system.user_id() != 0 and bool(re.search(r"(?<![\w.-])(sudo|doas|pkexec)\s", command))
 
 
 def start_under_keeper(
     command: Sequence[str], *, user: str = "", leaves: bool = False, redirection: object = None, **options: Any
 ) -> ProcessTree:
     """Start a process that, on Linux, dies with the calling thread. `options` are those of `subprocess.Popen`."""
+    if not system.IS_UNIX:  # there is no `exec` for the launcher
+        return ProcessTree(system.start_group(command, stderr=subprocess.STDOUT, **options))
     ours, theirs = socket.socketpair()
     script = [str(KEEPER), str(theirs.fileno())] if HAS_KEEPERS else [str(LAUNCHER), f"{os.getpid()}:{user}", *command]
     with ours:
         with theirs:
-            root = subprocess.Popen(
+            root = system.start_group(
                 [*SCRIPT_PYTHON, *script],
                 stderr=subprocess.STDOUT,
-                start_new_session=True,
                 pass_fds=(theirs.fileno(),) if HAS_KEEPERS else (),
                 **options,
             )
@@ -164,7 +167,7 @@ class Guard:
         path.parent.mkdir(parents=True, exist_ok=True)
         self.protect(path)
         path.unlink(missing_ok=True)
-        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "w") as file:
+        with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "w", encoding="utf-8") as file:
             file.write(text)
 
     def remove(self, path: Path) -> None:
@@ -190,7 +193,7 @@ class Guard:
             self._closed = True
         remove_paths(set(paths))
         if watchdog is not None and watchdog.stdin is not None:
-            with contextlib.suppress(BrokenPipeError):
+            with contextlib.suppress(OSError):
                 watchdog.stdin.close()  # whatever slipped through is killed there
             try:
                 watchdog.wait(WATCHDOG_ENDS_WITHIN_S)
@@ -235,7 +238,7 @@ class Guard:
         try:
             self._watchdog.stdin.write(json.dumps([verb, subject]).encode() + b"\n")
             self._watchdog.stdin.flush()
-        except (BrokenPipeError, ValueError):
+        except (OSError, ValueError):  # on Windows, a broken pipe is EINVAL
             self._watchdog.poll()  # reap it
             return False
         return True
@@ -247,8 +250,8 @@ class Guard:
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            start_new_session=True,  # a Ctrl-C or a kill of our group must not reach it
             cwd="/",
+            **system.DETACHED,  # a Ctrl-C or a kill of our group must not reach it
         )
 
     def _spawn_forever(self) -> None:

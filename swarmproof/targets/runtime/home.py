@@ -4,7 +4,7 @@ import os
 import re
 
 # `~/runs`, and `--data=~/runs`, which no shell expands.
-_HOME = re.compile(r"((?:[\w.-]+=)*)~(?=/|$)")
+_HOME = re.compile(rf"((?:[\w.-]+=)*)~(?=/|{re.escape(os.sep)}|$)")
 
 
 def with_home(text: str) -> str:

@@ -9,8 +9,7 @@ import psutil
 from swarmproof.targets.runtime.node import Child, Delivery
 
 # The terminal stop signals too: the kernel discards them for the leader of a session without a terminal.
-_TERMINAL_STOPS = (Signals.SIGTSTP, Signals.SIGTTIN, Signals.SIGTTOU)
-_IGNORED_BY_DEFAULT = (*_TERMINAL_STOPS, Signals.SIGCHLD, Signals.SIGCONT, Signals.SIGURG, Signals.SIGWINCH)
+_IGNORED_BY_DEFAULT = ("SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGCHLD", "SIGCONT", "SIGURG", "SIGWINCH")
 
 
 def delivery_of(pid: int, number: Signals) -> Delivery:
@@ -27,7 +26,7 @@ def delivery_of(pid: int, number: Signals) -> Delivery:
         return Delivery.PENDING
     if blocked or caught:  # a blocked signal that is no longer pending was read with sigwait or signalfd
         return Delivery.RECEIVED
-    return Delivery.IGNORED if ignored or number in _IGNORED_BY_DEFAULT else Delivery.RECEIVED
+    return Delivery.IGNORED if ignored or number.name in _IGNORED_BY_DEFAULT else Delivery.RECEIVED
 
 
 def family_of(pid: int) -> list[Child]:

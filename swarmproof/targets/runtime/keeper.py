@@ -22,7 +22,6 @@ import contextlib
 import ctypes
 import json
 import os
-import resource
 import signal
 import socket
 import sys
@@ -37,14 +36,15 @@ PR_SET_CHILD_SUBREAPER = 36
 EXIT_NOT_FOUND = 127  # as launcher.py
 IPC_RMID = 0  # <linux/ipc.h>
 SHARED_MEMORY = Path("/proc/sysvipc/shm")
-ALLOW_DRAIN, FORBID_DRAIN = signal.SIGUSR1, signal.SIGUSR2
-AWAITED = (signal.SIGCHLD, signal.SIGTERM, ALLOW_DRAIN, FORBID_DRAIN)
-KEPT_BACK = (*AWAITED, signal.SIGINT, signal.SIGHUP)
 DRAIN_S = 5.0
 BACKGROUND = b"&"
 # Between two looks at what is left: SIGKILL takes effect within microseconds, or after a wait for a disk.
 LOOK_AGAIN_S = 0.001
-libc = ctypes.CDLL(None, use_errno=True)
+if sys.platform != "win32":  # the supervisor imports this module everywhere
+    ALLOW_DRAIN, FORBID_DRAIN = signal.SIGUSR1, signal.SIGUSR2
+    AWAITED = (signal.SIGCHLD, signal.SIGTERM, ALLOW_DRAIN, FORBID_DRAIN)
+    KEPT_BACK = (*AWAITED, signal.SIGINT, signal.SIGHUP)
+    libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Entry(NamedTuple):
@@ -199,6 +199,8 @@ def remove_shared_memory(creators: dict[int, int], began_s: int) -> None:
 
 
 def end_like(status: int) -> NoReturn:
+    import resource
+
     if os.WIFSIGNALED(status):
         number = os.WTERMSIG(status)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # the core is the command's

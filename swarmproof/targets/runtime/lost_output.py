@@ -10,11 +10,27 @@ import os
 import sys
 from typing import Any, Literal, TextIO
 
+from swarmproof.core.portable.text import encodable
 
-class _LossyFile(io.FileIO):
+
+class _LossyFile(io.RawIOBase):
+    def __init__(self, descriptor: int) -> None:
+        # Unlike FileIO, `open` knows that a console of Windows takes UTF-16.
+        self._file = open(descriptor, "wb", buffering=0, closefd=False)  # noqa: SIM115
+        self.name = descriptor
+
+    def fileno(self) -> int:
+        return self._file.fileno()
+
+    def isatty(self) -> bool:
+        return self._file.isatty()
+
+    def writable(self) -> bool:
+        return True
+
     def write(self, data: Any) -> int:
         try:
-            written: int | None = super().write(data)  # None: a non-blocking pipe is full
+            written: int | None = self._file.write(data)  # None: a non-blocking pipe is full
         except OSError:
             written = None
         return memoryview(data).nbytes if written is None else written
@@ -25,10 +41,10 @@ def ignore_write_errors(*names: Literal["stdout", "stderr"]) -> None:
     for name in names:
         stream = getattr(sys, name)
         if stream is None:  # the descriptor was closed when Python started
-            setattr(sys, name, io.TextIOWrapper(io.FileIO(os.devnull, "w"), errors="replace"))
+            setattr(sys, name, io.TextIOWrapper(io.FileIO(os.devnull, "w"), "utf-8", errors="replace"))
         elif stream is getattr(sys, f"__{name}__"):
             flush_or_drop(stream)
-            file = io.BufferedWriter(_LossyFile(stream.fileno(), "w", closefd=False))
+            file = io.BufferedWriter(_LossyFile(stream.fileno()))
             setattr(sys, name, io.TextIOWrapper(file, stream.encoding, stream.errors, line_buffering=True))
 
 
@@ -54,5 +70,5 @@ def write_or_drop(stream: TextIO | None, text: str) -> None:
     """Write and flush, ignoring errors. For code that may run in another program, such as plain Locust."""
     if stream is not None:
         with contextlib.suppress(OSError, ValueError):
-            stream.write(text)
+            stream.write(encodable(text, stream))
         flush_or_drop(stream)

@@ -1,18 +1,13 @@
-"""Whether this system can run the supervisor. It is asked before anything that needs Unix is imported."""
+"""Refuses what needs Unix: starting targets and injecting faults."""
 
-import sys
-from importlib import import_module
-
-NEEDS_UNIX = (
-    "swarmproof runs on Linux and macOS; on Windows use it in WSL (`wsl --install`) or in a container, "
-    "or run your locustfile with plain `locust -f`"
-)
+from swarmproof.core.portable import system
+from swarmproof.targets.runtime.errors import TargetError
 
 
-def can_supervise() -> bool:
-    try:
-        for module in ("posix", "pwd", "fcntl", "resource"):
-            import_module(module)
-    except ImportError:
-        return False
-    return sys.platform != "win32"
+def require_unix(what: str) -> None:
+    """Raises TargetError on Windows."""
+    if not system.IS_UNIX:
+        raise TargetError(
+            f"{what} needs Linux or macOS; on Windows, use WSL (`wsl --install`), "
+            "or test a running server with `swarmproof run LOCUSTFILE -H ADDRESS`"
+        )

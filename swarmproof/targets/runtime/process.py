@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction.logs import (
     quote_output,
     read_tail,
@@ -280,7 +281,7 @@ class ChildProcess:
 
     def kill(self) -> None:
         """SIGKILL, and wait until it is gone with everything that it has started."""
-        self.signal(signal.SIGKILL, ends_it=True)
+        self.signal(system.KILL, ends_it=True)
         self.wait_for_exit(KILL_WITHIN_S)
 
     def terminate(self) -> None:
@@ -314,7 +315,8 @@ class ChildProcess:
         if self.pid is None:
             return
         self._end_is_wanted = True
-        self.resume()
+        if system.IS_UNIX:
+            self.resume()
         self.terminate()
         if not self.wait_for_exit(timeout_s):
             self.kill()
@@ -355,7 +357,7 @@ class ChildProcess:
             # Without reaping it: as long as the zombie is there, nobody else can have its number.
             with contextlib.suppress(ChildProcessError):
                 os.waitid(os.P_PID, tree.root.pid, os.WEXITED | os.WNOWAIT)
-        else:  # pragma: no cover - macOS before Python 3.13
+        else:  # pragma: no cover - Windows, and macOS before Python 3.13
             tree.wait()
         with self._lock:
             if not self._leaves:
@@ -370,7 +372,7 @@ class ChildProcess:
             self.on_death(self, self._sentence_about_end("died"))
 
     def _sentence_about_end(self, verb: str) -> str:
-        if verb == "died" and self.exit_code == -signal.SIGKILL:  # its log cannot say why
+        if verb == "died" and self.exit_code == -system.KILL:  # its log cannot say why
             return f"{self.name} {verb}: it {self.describe_end()} ({self.log_path})"
         how = self.describe_end()
         if self.went_to_background and not self._leaves:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.core.fleet_key import FleetKeyError, take_key
+from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.core.redaction import remember_process
 from swarmproof.core.redaction.streams import redact_writes
 from swarmproof.targets.runtime.ending import Terminated, install_signal_handlers
@@ -28,6 +29,7 @@ def common_errors() -> Errors:
 
 def run_as_program(program: Callable[[], None], user_errors: Callable[[], Errors] = tuple) -> None:
     """Turn errors into exit codes, never 1, which means invalid. `user_errors()` are printed without a traceback."""
+    escape_unencodable()
     # A closed terminal must not disturb the cleanup that SIGHUP starts. Results lost in a pipe or a file are an error.
     if sys.stdout is None or sys.stdout.isatty():
         ignore_write_errors("stdout")

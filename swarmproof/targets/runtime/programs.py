@@ -1,7 +1,6 @@
 """The programs of a database that refuses to run as root: each becomes a user of its own, who must get at the data."""
 
 import os
-import pwd
 import re
 import shutil
 import subprocess
@@ -22,6 +21,8 @@ LINES: Final = 40
 
 def user_of(package: str) -> str | None:
     """Whom the distribution's package has made for its server, or `nobody`; None for ourselves, unless we are root."""
+    import pwd
+
     if os.geteuid() != 0:
         return None
     try:
@@ -32,6 +33,8 @@ def user_of(package: str) -> str | None:
 
 def can_enter(folder: Path, user: str | None) -> bool:
     """Whether that user gets into `folder`: the home of root is closed to all others."""
+    import pwd
+
     if user is None:
         return True
     account = pwd.getpwnam(user)
@@ -94,6 +97,8 @@ class ServerPrograms:
 
     def give(self, path: Path) -> None:
         """Make the server's user the owner of `path`."""
+        import pwd
+
         if self.user is not None:
             shutil.chown(path, self.user, pwd.getpwnam(self.user).pw_gid)
 

@@ -8,7 +8,9 @@ import time
 import weakref
 from collections.abc import Callable, Sequence
 
-from swarmproof.targets.runtime.keeper import ALLOW_DRAIN, BACKGROUND, FORBID_DRAIN, Entry, all_processes, entry_of
+from swarmproof.core.portable import system
+from swarmproof.targets.runtime import keeper as keeper_script
+from swarmproof.targets.runtime.keeper import BACKGROUND, Entry, all_processes, entry_of
 from swarmproof.targets.runtime.usage import UsageMeter
 
 # Stopped, traced, or gone.
@@ -54,23 +56,23 @@ class ProcessTree:
 
     def wait(self, timeout_s: float | None = None) -> int:
         """The program's exit code as subprocess has it, when everything of it is gone."""
-        return self.root.wait(timeout_s)
+        return system.wait_for(self.root, timeout_s)
 
     def signal_main(self, number: signal.Signals) -> bool:
         """To the program alone; whether it was there. If it exits, its children get time to finish."""
         self._allow_drain(True)
         try:
-            os.kill(self.pid, number)
+            system.signal_process(self.pid, number)
         except (ProcessLookupError, PermissionError):
             return False
         return True
 
     def signal(self, number: signal.Signals) -> bool:
         """To the program's own process group; whether there was one. After SIGKILL its keeper ends the others."""
-        if number not in (signal.SIGSTOP, signal.SIGCONT):
+        if self._keeper is not None and number not in (signal.SIGSTOP, signal.SIGCONT):
             self._allow_drain(False)
         try:
-            os.killpg(self.pid, number)
+            system.signal_group(self.pid, number)
         except (ProcessLookupError, PermissionError):
             return False
         return True
@@ -79,7 +81,7 @@ class ProcessTree:
         if self._keeper is not None and allowed != self._may_drain:
             self._may_drain = allowed
             with contextlib.suppress(ProcessLookupError):
-                os.kill(self._keeper, ALLOW_DRAIN if allowed else FORBID_DRAIN)
+                os.kill(self._keeper, keeper_script.ALLOW_DRAIN if allowed else keeper_script.FORBID_DRAIN)
 
     def pause(self) -> bool:
         """SIGSTOP for all of them; returns when they stand still. Whether there was anything to stop."""
@@ -122,7 +124,7 @@ class ProcessTree:
             with contextlib.suppress(ProcessLookupError):
                 self.root.send_signal(signal.SIGTERM)  # which a keeper takes as an order
         else:
-            self.signal(signal.SIGKILL)
+            self.signal(system.KILL)
 
     def members(self) -> Sequence[Entry]:
         """Every process below the keeper; without one only the program."""

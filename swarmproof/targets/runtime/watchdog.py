@@ -21,6 +21,7 @@ from pathlib import Path
 GONE_WITHIN_S = 2.0  # a group that forks while it is killed is killed again until this much has passed
 AGAIN_AFTER_S = 0.02
 COMMAND_WITHIN_S = 60.0
+_CLOSED_WITHIN_S = 10.0
 HAS_KEEPERS = sys.platform.startswith("linux")
 
 Root = tuple[int, int]
@@ -76,9 +77,18 @@ def remove_paths(paths: set[str]) -> None:
                 os.unlink(path)
 
 
+def _remove_when_closed(paths: set[str]) -> None:
+    """Windows is ending the processes, and does not delete the files that they still have open."""
+    deadline = time.monotonic() + _CLOSED_WITHIN_S
+    while any(map(os.path.lexists, paths)) and time.monotonic() < deadline:
+        remove_paths(paths)
+        time.sleep(AGAIN_AFTER_S)
+
+
 def main() -> None:
-    for name in ("SIGINT", "SIGTERM", "SIGHUP"):
-        signal.signal(getattr(signal, name), signal.SIG_IGN)  # only the end of the pipe ends the watch
+    for number in signal.Signals:
+        if number.name in ("SIGINT", "SIGTERM", "SIGHUP"):
+            signal.signal(number, signal.SIG_IGN)  # only the end of the pipe ends the watch
     trees: set[Root] = set()
     paths: set[str] = set()
     commands: list[list[str]] = []
@@ -99,6 +109,9 @@ def main() -> None:
             paths.add(subject)
         elif verb == "-path":
             paths.discard(subject)
+    if sys.platform == "win32":
+        _remove_when_closed(paths)
+        return
     end_trees(trees)
     for command, folder in commands:
         run(command, folder)

@@ -66,7 +66,7 @@ class DigestTable:
     """A hash table of fixed size. A `set` would take eight times the memory."""
 
     def __init__(self) -> None:
-        self._slots = memoryview(mmap.mmap(-1, _SLOTS * DIGEST_BYTES, mmap.MAP_PRIVATE)).cast("Q")
+        self._slots = memoryview(mmap.mmap(-1, _SLOTS * DIGEST_BYTES, access=mmap.ACCESS_COPY)).cast("Q")
         self._count = 0
         self._lengths: frozenset[int] = frozenset()
 

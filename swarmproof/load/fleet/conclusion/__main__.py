@@ -6,6 +6,7 @@ It does not import Locust, so nothing is patched.
 import sys
 from pathlib import Path
 
+from swarmproof.core.portable.text import write_utf8
 from swarmproof.core.quick_imports import importing_quickly
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
 from swarmproof.targets.runtime.program import run_as_program
@@ -21,5 +22,6 @@ def _conclude() -> None:
 
 
 if __name__ == "__main__":
+    write_utf8()
     redact_logs()
     run_as_program(_conclude)

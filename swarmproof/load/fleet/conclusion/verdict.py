@@ -115,7 +115,7 @@ def conclude_in_child(run: RunDirectory) -> Judged:
     """Run `swarmproof.report.conclusion.conclude` in a new process. Errors: OSError."""
     command = own_program(__package__, str(run.path))
     done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
-    text = done.stdout.decode(errors="replace")
+    text = done.stdout.decode(errors="replace").replace(os.linesep, "\n")
     if text and done.returncode in BY_SEVERITY:
         return Judged(done.returncode, text)
     logger.error("no verdict: the check of %s ended with status %d", run.path, done.returncode)

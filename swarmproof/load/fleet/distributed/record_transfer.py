@@ -12,13 +12,13 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.portable import system
 from swarmproof.load.fleet.startup.run_directory import token_in
 from swarmproof.records.measurements.breakers import BREAKER_FILES
 from swarmproof.records.measurements.latency import Delta
 from swarmproof.records.merging.digest import DigestBuilder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import NOT_RECEIVED, PROCESS_FOLDERS, error_name, note_stopped, stopped_here
-from swarmproof.records.storage.files import open_for_appending
 
 #: The key of our part in Locust's worker reports.
 REPORT_KEY = "swarmproof"
@@ -199,7 +199,7 @@ class Receiver:
         try:
             if name not in self._sizes or name in self._incomplete:
                 path.parent.mkdir(exist_ok=True)
-            descriptor = open_for_appending(path)
+            descriptor = system.open_for_appending(path)
             try:
                 size = os.lseek(descriptor, 0, os.SEEK_END)
                 while offset <= size < offset + len(data):

@@ -19,6 +19,7 @@ from locust import events
 from locust.exception import RPCError
 from locust.runners import MasterRunner
 
+from swarmproof.core.portable.text import relative_path, with_slashes
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.joining.file_list import shortened
 from swarmproof.load.fleet.startup.used_files import is_installed
@@ -46,7 +47,9 @@ def _found(kind: str, path: str) -> set[str]:
             names = (os.path.join(path, name) for name in os.listdir(path))
         else:
             names = [path] if os.path.lexists(path) else []
-        return {os.path.normpath(name) for name in islice(names, _MAX_LISTED) if "__pycache__" not in name}
+        return {
+            with_slashes(os.path.normpath(name)) for name in islice(names, _MAX_LISTED) if "__pycache__" not in name
+        }
     return set()
 
 
@@ -71,8 +74,8 @@ class ProjectCopy:
     def _name(self, path: str) -> str:
         """The path by which the master knows it."""
         whole = os.path.abspath(path)
-        is_relative = not os.path.isabs(path) or path.startswith(self._root) or f"{whole}/" == self._root
-        return os.path.relpath(whole, self._cwd) if is_relative else whole
+        is_relative = not os.path.isabs(path) or path.startswith(self._root) or whole + os.sep == self._root
+        return relative_path(whole, self._cwd) if is_relative else with_slashes(whole)
 
     def _on_use(self, kind: str, path: str) -> None:
         if (kind, path) in self._uses:
@@ -131,7 +134,7 @@ class _WorkerFiles:
     def load_info(self) -> LoadInfo:
         """The unsent files are written as the plan's `files` needs them."""
         plan = getattr(self._environment, "plan_context", None)
-        unsent = [redact(os.path.relpath(path, plan.folder if plan else None)) for path in self._unsent]
+        unsent = [redact(relative_path(path, plan.folder if plan else os.curdir)) for path in self._unsent]
         written = sorted(map(_shown, self._written))[:_MAX_RECORDED]
         return LoadInfo(unsent_files=shortened(unsent, _MAX_RECORDED), unfetched_files=written).without_empty()
 
@@ -180,7 +183,7 @@ class _WorkerFiles:
 
 
 def _shown(path: str) -> str:
-    return redact(os.path.relpath(path) if Path(path).is_relative_to(Path.cwd()) else path)
+    return redact(relative_path(path) if Path(path).is_relative_to(Path.cwd()) else path)
 
 
 def _strings_in(code: Any) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 import os
 import zipfile
+from pathlib import PurePath
 from typing import IO, Final
 
 #: Each worker gets its own copy. Larger data belongs in a feed or on the workers' machines.
@@ -13,7 +14,7 @@ BUILT_IN: Final = "built-in:"
 
 def within(root: str, path: str) -> str:
     """Return the place of a relative path in the folder `root`. Raises ValueError if it leads outside."""
-    if os.path.isabs(path) or ".." in path.split("/"):
+    if PurePath(path).anchor or ".." in PurePath(path).parts:
         raise ValueError(f"the path {path!r} leads out of the folder")
     return os.path.normpath(os.path.join(root, path))
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.joining.files import IGNORED, NAMES_SHOWN, TOO_LARGE, Bundle
 from swarmproof.records.plain_text import printable
@@ -38,7 +39,7 @@ def where_listed(bundle: Bundle, *, is_saved: bool) -> str:
 def withheld_warning(bundle: Bundle, plan_folder: Path) -> str:
     """Name the withheld files, with the line that would send them."""
     text = f"the workers do not get {bundle.describe_withheld()}"
-    paths = {os.path.relpath(name, plan_folder): bundle.withheld[name] for name in bundle.optional}
+    paths = {relative_path(name, plan_folder): bundle.withheld[name] for name in bundle.optional}
     entries = shortened([path for path, reason in paths.items() if reason == IGNORED], NAMES_SHOWN)
     entries += [path for path, reason in paths.items() if reason != IGNORED]  # a pattern would not send these
     if entries:

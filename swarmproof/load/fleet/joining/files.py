@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.fleet_key import KEY_VARIABLE
 from swarmproof.core.listing import name_some
+from swarmproof.core.portable.text import relative_path
 from swarmproof.load.fleet.joining.archive import BUILT_IN, MAX_BYTES, MAX_FILES
 from swarmproof.load.fleet.joining.ignored import ignored_among
 from swarmproof.load.fleet.joining.source_names import FileUses, groups_in, strings_in, top_level_imports, variables_in
@@ -275,10 +276,13 @@ class _Choice:
 
     def pack(self) -> Bundle:
         """The files keep their places relative to each other and to the working directory."""
-        top = os.path.commonpath([self._cwd, *(file.parent for file in self._files)])
+        try:
+            top = os.path.commonpath([self._cwd, *(file.parent for file in self._files)])
+        except ValueError as error:
+            raise TargetError("the workers' files must be on the drive of the working directory") from error
 
         def in_archive(path: Path) -> str:
-            return os.path.relpath(path, top)
+            return relative_path(path, top)
 
         archive = io.BytesIO()
         with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED, compresslevel=1, strict_timestamps=False) as packed:
@@ -317,7 +321,7 @@ def _identity(file: Path) -> tuple[int, int]:
 
 
 def _shown(file: Path) -> str:
-    return os.path.relpath(file)
+    return relative_path(file)
 
 
 def _files_in(path: Path) -> Iterator[Path]:

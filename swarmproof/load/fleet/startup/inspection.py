@@ -2,13 +2,13 @@
 
 import json
 import os
-import signal
 import sys
 import traceback
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
+from swarmproof.core.portable import system
 from swarmproof.load.fleet.startup.arguments import (
     TRANSLATED,
     Answer,
@@ -32,9 +32,12 @@ def inspect_and_exit(job: InspectJob) -> NoReturn:
         close_listed_ports,  # the other jobs do not need its imports
     )
 
-    signal.alarm(IMPORT_WITHIN_S)  # also ends this process if its parent was killed
+    result_fd = os.dup(job.result_fd)
+    with open(os.devnull, "rb") as nothing:  # it may be the script's standard input
+        os.dup2(nothing.fileno(), job.result_fd)
+    system.exit_after(IMPORT_WITHIN_S)  # also ends this process if its parent was killed
     close_listed_ports()
-    signal.alarm(signal.alarm(0) or IMPORT_WITHIN_S + 1)  # a child does not inherit it
+    system.exit_after(IMPORT_WITHIN_S + 1)  # a child does not inherit it
     sys.argv = ["locust", *job.question.words]
     found: dict[str, Any] = {}
     try:
@@ -45,7 +48,7 @@ def inspect_and_exit(job: InspectJob) -> NoReturn:
         found["refused"] = end.code if isinstance(end.code, str) else ""
     except Exception:
         traceback.print_exc()
-    with open(job.result_fd, "w", encoding="utf-8") as file:
+    with open(result_fd, "w", encoding="utf-8") as file:
         json.dump(found, file)
     sys.stdout.flush()
     sys.stderr.flush()

@@ -96,8 +96,8 @@ class TryJob(LoadJob):
     is_verbose: bool = False
     #: The number of users of each class.
     repeat: int = 1
-    #: The named pipe from which the debugger reads.
-    commands_pipe: str = ""
+    #: The file from which the debugger reads.
+    commands_file: str = ""
 
 
 @dataclass(frozen=True)

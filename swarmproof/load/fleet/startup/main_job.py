@@ -15,9 +15,10 @@ from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_pars
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
+from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
-from swarmproof.targets.runtime.platform_support import NEEDS_UNIX, can_supervise
+from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
@@ -36,8 +37,10 @@ def hand_over_to_supervisor(users: Sequence[Any]) -> None:
     only_prints = options.list_commands or options.show_task_ratio or options.show_task_ratio_json
     if options.worker or only_prints or is_planned(options):
         return
-    if not can_supervise():
-        _refuse(NEEDS_UNIX)
+    try:
+        require_unix("the main job, which starts servers,")
+    except TargetError as error:
+        _refuse(str(error))
     command = own_program(SUPERVISOR, json.dumps(_job(options, users)), *sys.argv[1:])
     flush_or_drop(sys.stdout)
     os.execve(command[0], command, os.environ | own_environment())

@@ -66,7 +66,7 @@ class UsedFiles:
     def _on_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event != "open" or not isinstance(arguments[0], str | bytes | os.PathLike):
             return
-        if arguments[2] & os.O_ACCMODE == os.O_RDONLY and len(self._opened) < _MAX_OPENED:
+        if not arguments[2] & (os.O_WRONLY | os.O_RDWR) and len(self._opened) < _MAX_OPENED:
             self._opened.add(os.path.abspath(os.fsdecode(arguments[0])))
 
     def modules(self) -> dict[str, str]:

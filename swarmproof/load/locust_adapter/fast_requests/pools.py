@@ -11,11 +11,14 @@ import gevent.ssl
 from urllib3 import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.connection import HTTPConnection, HTTPSConnection
 
+from swarmproof.core.portable import system
+
 #: Set on a pool manager: the keys of its pools, each with the manager's settings at that time. A reference to a pool
 #: would keep its connections open after the manager has dropped it.
 _KEYS: Final = "_swarmproof_pool_keys"
 #: gevent's would take a turn of the event loop.
-_poll: Final = gevent.monkey.get_original("select", "poll")
+_poll: Final = gevent.monkey.get_original("select", "poll") if system.IS_UNIX else None
+_select: Final = gevent.monkey.get_original("select", "select")
 
 
 def find_pool(adapter: Any, request: Any, origin: str, verify: Any, cert: Any) -> Any:
@@ -63,6 +66,8 @@ def _is_idle(connection: Any) -> bool:
         return False
     if (unread is not None and not unread.isclosed()) or (descriptor := sock.fileno()) < 0:
         return False
+    if _poll is None:  # only Unix limits the descriptors of `select`
+        return not _select([descriptor], (), (), 0)[0]
     poll = _poll()
     poll.register(descriptor, select.POLLIN)
     return not poll.poll(0)

@@ -8,7 +8,7 @@ import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from types import FrameType
+from types import BuiltinFunctionType, FrameType
 from typing import Any, Final
 
 from swarmproof.load.locust_adapter.patches import wrap
@@ -66,6 +66,9 @@ def watch_paths(is_script: Callable[[str], bool], on_use: Callable[[str, str], N
     sys.addaudithook(on_event)
     for name in ("stat", "lstat", "access"):
         wrap(os, name, watched)
+    for name in ("exists", "lexists", "isfile", "isdir"):
+        if isinstance(getattr(os.path, name), BuiltinFunctionType):  # on Windows, they bypass `os.stat`
+            wrap(os.path, name, watched)
 
 
 def _module_of(frame: FrameType) -> str:
@@ -82,8 +85,8 @@ def _uses(event: str, arguments: tuple[Any, ...], caller: FrameType) -> list[tup
     path = arguments[0]
     if event == "open":
         flags = arguments[2]
-        reads = flags & os.O_ACCMODE != os.O_WRONLY and not flags & (os.O_TRUNC | os.O_EXCL)
-        return [(READ, path)] * reads + [(WRITE, path)] * (flags & os.O_ACCMODE != os.O_RDONLY)
+        reads = not flags & (os.O_WRONLY | os.O_TRUNC | os.O_EXCL)
+        return [(READ, path)] * reads + [(WRITE, path)] * bool(flags & (os.O_WRONLY | os.O_RDWR))
     if event == "sqlite3.connect":
         return [(READ, path), (WRITE, path)]
     if event == "glob.glob/2":

@@ -5,7 +5,6 @@ the packet and the sidecar has the only copy.
 """
 
 import array
-import fcntl
 import os
 import socket
 import struct
@@ -62,6 +61,8 @@ class Tap:
         return int(struct.unpack("II", self.socket.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))[1])
 
     def _find(self, address: str) -> tuple[int, str]:
+        import fcntl
+
         for index, name in socket.if_nameindex():
             with suppress(OSError):  # it has no address
                 reply = fcntl.ioctl(self.socket, _SIOCGIFADDR, struct.pack("40s", name.encode()))

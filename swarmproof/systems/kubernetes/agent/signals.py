@@ -3,7 +3,6 @@
 import math
 import time
 from collections.abc import Sequence
-from signal import Signals
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from swarmproof.faults.fault import Fault, Injection, NoEffect
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
     from swarmproof.systems.kubernetes.target import WorkloadTarget
 
 _LOOK_EVERY_S: Final = 0.5
-_KILLED: Final = 128 + Signals.SIGKILL
+_KILLED: Final = 137  # 128 + SIGKILL
 
 
 class _InPod(Fault):

@@ -5,7 +5,6 @@ when its last process has ended, which the guard ensures.
 """
 
 import ctypes
-import fcntl
 import os
 import socket
 import struct
@@ -30,6 +29,8 @@ _hosts: int | None = None
 
 def enter() -> None:
     """Call it before any thread starts. Errors: OSError."""
+    import fcntl
+
     global _original
     if len(os.listdir("/proc/self/task")) > 1:
         raise OSError("the process already has threads; a plugin may have started one when it was imported")

@@ -5,7 +5,6 @@ node: eth0 == nodeN :hub: detour == detour-end (packet socket)
 
 import array
 import ctypes
-import fcntl
 import os
 import socket
 import struct
@@ -99,6 +98,8 @@ class Router:
         self._devices = ["detour"]
 
     def open_detour(self) -> socket.socket:
+        import fcntl
+
         wire = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0)
         wire.bind((DEVICE, ETH_P_IP))
         # Without checksum offload, packets arrive complete and no larger than the MTU.

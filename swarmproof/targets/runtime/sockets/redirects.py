@@ -13,7 +13,6 @@ ordinary users on Ubuntu. `LD_PRELOAD` misses static programs.
 import contextlib
 import ctypes
 import errno
-import fcntl
 import json
 import os
 import socket
@@ -78,6 +77,8 @@ class Redirector:
     """
 
     def __init__(self, redirects: Iterable[Sequence[object]], local_hosts: Collection[str]) -> None:
+        import fcntl
+
         self._by_port: dict[int, list[Redirect]] = {}
         for redirect in map(Redirect._make, redirects):
             self._by_port.setdefault(redirect.port, []).append(redirect)
@@ -95,6 +96,8 @@ class Redirector:
         threading.Thread(target=self._serve, daemon=True).start()
 
     def _serve(self) -> None:
+        import fcntl
+
         while True:
             notification = bytearray(_NOTIFICATION.size)
             with contextlib.suppress(OSError):  # the caller was interrupted, or has exited

@@ -5,28 +5,14 @@ attributes that they ask for, and the code of swarmproof and of the locustfile i
 """
 
 import builtins
+import ctypes
 import importlib
-import mmap
-import os
-import select
-import signal
-import socket
 import sys
-import time
 import types
+from unittest.mock import Mock
 
-MODULES = {"pwd", "grp", "fcntl", "resource", "termios", "tty", "pty", "posix", "syslog"}
-ATTRIBUTES = {
-    signal: "SIGHUP SIGKILL SIGSTOP SIGCONT SIGCHLD SIGPIPE SIGQUIT SIGUSR1 SIGUSR2 SIGALRM SIGVTALRM SIGPROF SIGWINCH "
-    "ITIMER_REAL ITIMER_VIRTUAL ITIMER_PROF setitimer getitimer alarm pause pthread_kill pthread_sigmask siginterrupt",
-    os: "fork register_at_fork getuid geteuid getgid getegid setsid getpgid killpg nice uname sysconf getloadavg wait "
-    "waitid WNOHANG pread pwrite readv writev fdatasync fchmod chown mkfifo statvfs sched_getaffinity sched_yield "
-    "sched_setaffinity posix_spawn pidfd_open eventfd O_NONBLOCK O_CLOEXEC O_DIRECTORY O_NOFOLLOW O_SYNC",
-    socket: "AF_UNIX SO_REUSEPORT SO_PEERCRED MSG_DONTWAIT MSG_NOSIGNAL CMSG_SPACE TCP_QUICKACK TCP_CORK TCP_INFO",
-    select: "epoll poll",
-    mmap: "MAP_PRIVATE MAP_SHARED MAP_ANONYMOUS PROT_READ PROT_WRITE",
-    time: "clock_gettime clock_gettime_ns CLOCK_MONOTONIC tzset",
-}
+from unix_names import ATTRIBUTES, MODULES
+
 _OURS = ("swarmproof", "locustfile", "__main__")
 
 
@@ -59,14 +45,21 @@ builtins.__import__ = _refusing(builtins.__import__)  # type: ignore[no-untyped-
 importlib.import_module = _refusing(importlib.import_module)  # type: ignore[no-untyped-call]
 
 
-class _NotLinux(str):
-    """`sys.platform`, which is "linux" for all but our code."""
+class _Windows(str):
+    """`sys.platform`, which is "win32" only for our code."""
 
     __slots__ = ()
     __hash__ = str.__hash__
 
     def __eq__(self, other: object) -> bool:
-        return not _is_ours(sys._getframe(1).f_globals) and str.__eq__(self, other)  # type: ignore[no-untyped-call]
+        return other == ("win32" if _is_ours(sys._getframe(1).f_globals) else str(self))
+
+    def __ne__(self, other: object) -> bool:
+        return other != ("win32" if _is_ours(sys._getframe(1).f_globals) else str(self))
+
+    def startswith(self, prefix):
+        return ("win32" if _is_ours(sys._getframe(1).f_globals) else str(self)).startswith(prefix)
 
 
-sys.platform = _NotLinux(sys.platform)  # type: ignore[assignment]
+ctypes.WinDLL = ctypes.set_last_error = Mock()  # an import only asks for precise timers
+sys.platform = _Windows(sys.platform)  # type: ignore[assignment]

@@ -1,0 +1,18 @@
+import ctypes
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+pytest.register_assert_rewrite("tests.platforms.project")
+
+from tests.platforms.project import IS_WINDOWS, Project  # noqa: E402
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Iterator[Project]:
+    if IS_WINDOWS:  # a CI runner may ignore Ctrl-C, and children inherit that
+        ctypes.WinDLL("kernel32").SetConsoleCtrlHandler(None, False)
+    with Project(tmp_path) as project:
+        yield project
+        project.await_no_files_left()
