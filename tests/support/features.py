@@ -134,6 +134,14 @@ FEATURES = {
         "ground_truth/account/test_runs.py::test_the_healthy_twins_pass[run-0]",
         "ground_truth/account/test_runs.py::test_all_missing_load_is_named[run-0]",
     ),
+    "idle users, missing rows and unreached pages": (
+        "ground_truth/account/test_idle_users.py::test_users_that_are_silent_by_design_pass[locust-0]",
+        "ground_truth/account/test_idle_users.py::test_users_that_do_nothing_are_missing[locust-0]",
+    ),
+    "failing workers and missing variables": (
+        "ground_truth/account/test_workers.py::test_workers_with_the_variables_that_they_read_pass",
+        "ground_truth/account/test_workers.py::test_a_worker_without_them_is_named",
+    ),
     "merging during the run": (
         "records/merging/test_merging.py::test_histograms_and_outages_equal_those_of_the_files[1]",
         "records/merging/test_merging.py::test_the_sums_never_hide_damage",

@@ -312,6 +312,16 @@ KINDS: Final[dict[str, Kind]] = {
         remedy=_FIX_LINE,
         causes={"protocol", load.ABORTED_LOAD, kinds.STOPPED_USERS, kinds.FEWER_USERS},
     ),
+    kinds.FAILED_WORKER: Kind(
+        TEST,
+        "Every request of a worker failed, while its user classes worked on others",
+        effect=UNKNOWN,
+        tolerances=("failing-workers",),
+        remedy="check that worker's route to the host, and its settings; "
+        "if it is meant to fail, add --tolerate failing-workers",
+        names_subjects=True,
+        causes={kinds.FAILED_REQUESTS, kinds.STOPPED_USERS, kinds.FEWER_USERS, kinds.THRESHOLDS},
+    ),
     kinds.FAILED_CLASS: Kind(
         TEST,
         "A user class tried, and no request of its tasks succeeded",
@@ -332,7 +342,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.STOPPED_USERS: Kind(
         TEST,
-        "Over a tenth of a class's users were missing, because they had ended after a failure",
+        "Over a tenth of a class's users were missing: they ended or idled after a failure, or got no row of a feed",
         effect=UNKNOWN,
         tolerances=("early-end",),
         remedy=f"{SEE_EXAMPLES}; if the users are meant to stop, add --tolerate early-end",
@@ -409,6 +419,13 @@ KINDS: Final[dict[str, Kind]] = {
         effect=NOTED,
         by_fault=True,
         tolerances=("failures", OVERLOAD),
+    ),
+    kinds.UNREACHED_PAGE: Kind(
+        TEST,
+        "Every request for a page was redirected to another one, such as the login",
+        effect=NOTED,
+        tolerances=("redirects",),
+        names_subjects=True,
     ),
     kinds.OUTAGE: Kind(
         RECOVERY,
@@ -789,7 +806,7 @@ KINDS: Final[dict[str, Kind]] = {
     # The account of the load.
     kinds.FEWER_USERS: Kind(
         TEST,
-        "Up to a tenth of the users gave up, users stopped without any work, or a ramp fell short by over a tenth",
+        "Up to a tenth of the users were missing, users did no work, or a ramp fell short by over a tenth",
         effect=NOTED,
         tolerances=("early-end",),
     ),

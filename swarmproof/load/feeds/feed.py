@@ -33,6 +33,7 @@ from swarmproof.load.fleet.startup.used_files import FEED_FILES
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
+from swarmproof.records.tracking.user_life import note_row
 
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 
@@ -86,6 +87,7 @@ class Feed:
     def next(self) -> Any:
         """Return the next row. When none is left, raises `FeedUsedUp`, which stops the calling user."""
         taken = _fleet.source(self).take(1)
+        note_row(self._path.name, is_given=bool(taken))
         if not taken:
             raise FeedUsedUp(f"{self._path.name} is used up")
         if self._setup:

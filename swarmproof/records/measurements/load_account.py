@@ -18,6 +18,8 @@ from swarmproof.records.service.task_times import TaskEnd
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
 MAX_TASK_NAMES: Final = 1000
 OTHER_TASKS: Final = "(other tasks)"
+#: The `line` of an idle user whose tasks return without a request.
+BETWEEN_TASKS: Final = "(between tasks)"
 
 
 class EndCause(StrEnum):
@@ -27,6 +29,8 @@ class EndCause(StrEnum):
     FINISHED = "finished"
     #: It sent requests, none of which failed, and stopped before its first task.
     NO_TASK = "no task"
+    #: It never got a row of a feed.
+    NO_ROW = "no row"
     FAILED_REQUEST = "failed request"
     #: A request of its last task failed, and a later one succeeded.
     FAILED_TASK = "failed task"
@@ -41,12 +45,25 @@ class UserEnd(NamedTuple):
 
     second: int
     cause: EndCause
-    #: The request name, the logged message or the exception's type.
+    #: The request name, the feed, the logged message or the exception's type.
     detail: str = ""
     #: Where the script raised `StopUser` or the exception, such as "shop.py:12".
     line: str = ""
     #: How many tasks the user had begun.
     tasks: int = 0
+
+
+class IdleUser(NamedTuple):
+    """A user that kept running, and sent nothing more until it was stopped."""
+
+    #: As if it had ended with its last request.
+    end: UserEnd
+    until_s: int
+
+    @property
+    def at_least_s(self) -> int:
+        """How long it was idle. Both times are whole seconds."""
+        return self.until_s - self.end.second - 1
 
 
 @dataclass(slots=True)
@@ -103,6 +120,7 @@ class ClassAccount:
     task_ends: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(TaskEnd)))
     #: The users that sent a request, tried to connect or got a push.
     active_users: int = 0
+    idle: Counter[IdleUser] = field(default_factory=Counter)
     #: The longest time for which a user's tasks sent nothing, before it sent a request again.
     longest_idle_s: float = 0.0
     #: The successes that a foreign client reported from a background greenlet, which may work for other users too.
@@ -152,6 +170,7 @@ class ClassAccount:
             "unserved": dict(self.unserved),
             "task_ends": dict(self.task_ends),
             "active_users": self.active_users,
+            "idle": [[*end, until_s, count] for (end, until_s), count in self.idle.items()],
             "longest_idle_s": self.longest_idle_s,
             "indirect": self.indirect,
             "by_process": dict(self.by_process),
@@ -200,6 +219,9 @@ class ClassAccount:
                 for place, count in enumerate(counts):
                     total[place] += count
         self.active_users += int(plain.get("active_users", 0))
+        for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):
+            end = UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))
+            self.idle[IdleUser(end, int(until_s) + shift_s)] += int(count)
         self.longest_idle_s = max(self.longest_idle_s, float(plain.get("longest_idle_s", 0)))
         self.indirect += int(plain.get("indirect", 0))
 

@@ -1,7 +1,7 @@
 """Attributes requests to the user that sent them, for the account of the load."""
 
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
 
@@ -11,7 +11,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
-from swarmproof.records.measurements.load_account import EndCause, UserEnd
+from swarmproof.records.measurements.load_account import EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import is_connection_attempt
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.routes import route_of
@@ -57,6 +57,11 @@ class UserLife:
     end: UserEnd | None = None
     #: Whether it stops because a feed has no row left.
     lacks_row: bool = False
+    #: Set together with `end`, if it had stopped sending long before.
+    idle: IdleUser | None = None
+    started_ns: int = field(default_factory=monotonic_ns)
+    #: The feeds that have given it a row.
+    feeds: tuple[str, ...] = ()
 
     def note_failed_request(self, operation: str) -> None:
         self.failure = Failure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
@@ -148,6 +153,16 @@ def count_think_time(seconds: float) -> None:
     """Count a think time that the current user begins."""
     if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
         recorder.evidence.load.classes[life.class_name].think_s += float(seconds)
+
+
+def note_row(feed: str, *, is_given: bool) -> None:
+    """Note that the current user has asked a feed for a row."""
+    if (life := life_of(getcurrent())) is None or feed in life.feeds:
+        return
+    if is_given:
+        life.feeds += (feed,)
+    else:
+        life.failure = Failure(EndCause.NO_ROW, feed, monotonic_ns())
 
 
 def note_error(message: str) -> None:

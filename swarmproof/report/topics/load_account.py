@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.core.listing import name_some
 from swarmproof.judge.checks.load.account import ClassLoad, WorkerLoad, classes_of, describe_load, workers_of
 from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
+from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.load.nodes import nodes_of
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.loads.profile import TASKS
@@ -15,6 +16,7 @@ from swarmproof.records.loads.wording import describe_classes
 from swarmproof.records.measurements.evidence import USERS_DIED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.service.task_times import TaskEnds
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 
@@ -24,10 +26,14 @@ _CLASS_COLUMNS: Final = (
     "started",
     "finished",
     "gave up",
+    "idled",
+    "got no row",
     "tasks",
     "requests succeeded",
     "failed",
 )
+#: The fields of `TaskEnds`.
+_END_COLUMNS: Final = ("completed", "failed", "sent nothing", "cut off")
 #: The fields of `GroupOutcome`.
 _OUTCOME_COLUMNS: Final = {
     "asked": "asked for",
@@ -66,6 +72,17 @@ def classes_with_long_think_time(contents: Contents) -> list[str]:
     return [row.name for row in working if 0 < row.recorded.in_first_think_time == row.recorded.tasks.total()]
 
 
+def often_cut_tasks(contents: Contents) -> list[str]:
+    """Return the tasks that `--stop-timeout` would let finish. One that never ended may be an endless loop."""
+    return [
+        name
+        for row in _account(contents)[0]
+        if not (row.has_load or row.is_holding) and row.task_ends.cut_off > MAX_MISSING_SHARE * sum(row.task_ends)
+        for name, ends in row.ends_by_task.items()
+        if ends.cut_off and (ends.completed or ends.failed)
+    ]
+
+
 def connections_summary(contents: Contents) -> str:
     """Sum up the connections if some users hold theirs or listen on them; otherwise ""."""
     latency = contents.with_warm_up or contents.latency
@@ -77,8 +94,9 @@ def connections_summary(contents: Contents) -> str:
 def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each user class, node and worker."""
     classes, workers = _account(contents)
-    for name, asked, started, finished, gave_up, tasks, succeeded, failed in map(_class_row, classes):
+    for name, asked, started, finished, gave_up, idle, rowless, tasks, succeeded, failed in map(_class_row, classes):
         users = f"{asked} asked for, {started} started, {finished} finished, {gave_up} gave up"
+        users += f", {idle} idled, {rowless} got no row"
         yield "users", f"{name}: {users}; tasks: {tasks}; requests: {succeeded} succeeded, {failed} failed"
     for name, counts in _outcomes(contents.info.load).items():
         yield (
@@ -86,6 +104,9 @@ def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
             f"{name}: {', '.join(f'{count(number)} {label}' for label, number in counts.items() if number) or 'none'}",
         )
     for row in classes:
+        for task, ends in row.ends_by_task.items():
+            parts = (f"{count(number)} {label}" for label, number in zip(_END_COLUMNS, ends, strict=True) if number)
+            yield "tasks", f"{task} of {row.name}: {', '.join(parts)}"
         if (connections := row.recorded.connections).opened:
             yield "users", f"{row.name}: {describe_connections(connections, len(connections.drops))}"
     for node, succeeded, failed, attempts in _node_rows(contents, classes):
@@ -93,15 +114,19 @@ def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
             "node",
             f"{node}: requests: {succeeded} succeeded, {failed} failed; failed connection attempts: {attempts}",
         )
-    for name, _, counted, held in map(_worker_row, workers):
-        yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records"
+    for name, _, counted, held, failed in map(_worker_row, workers):
+        yield "worker", f"{name}: requests: {counted} counted by Locust, {held} in the records, {failed} failed"
 
 
 def account_tables(contents: Contents) -> dict[str, Any]:
     """Return the rows of the report's section."""
     classes, workers = _account(contents)
+    end_columns = _END_COLUMNS if any(row.ends_by_task for row in classes) else ()
     tasks = [
-        (row.name, name, count(runs) if runs else "never") for row in classes for name, runs in row.tasks_run.items()
+        (row.name, name, count(runs) if runs else "never", *map(count, ends[: len(end_columns)]))
+        for row in classes
+        for name, runs in row.tasks_run.items()
+        for ends in [row.ends_by_task.get(name, TaskEnds())]
     ]
     connected = {row.name: row.recorded.connections for row in classes if row.recorded.connections.opened}
     figures = {name: connection_figures(connections) for name, connections in connected.items()}
@@ -116,6 +141,7 @@ def account_tables(contents: Contents) -> dict[str, Any]:
         ],
         "class_columns": _CLASS_COLUMNS,
         "classes": list(map(_class_row, classes)),
+        "task_columns": ("user class", "task", "begun", *end_columns),
         "tasks": tasks,
         "nodes": _node_rows(contents, classes),
         "connections": [
@@ -127,7 +153,7 @@ def account_tables(contents: Contents) -> dict[str, Any]:
             for name, row in figures.items()
             for drop in row["drops"]
         ],
-        "workers": list(map(_worker_row, sorted(workers, key=lambda worker: worker.is_complete))),
+        "workers": list(map(_worker_row, sorted(workers, key=lambda row: (row.is_complete, row.succeeded != 0)))),
     }
 
 
@@ -171,7 +197,8 @@ def _sampled(seconds: list[int], missing: Counter[int]) -> list[int]:
 
 def _class_row(row: ClassLoad) -> tuple[str, ...]:
     users = row.asked, row.recorded.started, row.finished, row.gave_up.total()
-    return row.name, *map(count, (*users, sum(row.tasks_run.values()), row.succeeded, row.failed))
+    missing = (count(ends.total()) if row.recorded.has_service else "–" for ends in (row.idle, row.without_row))
+    return row.name, *map(count, users), *missing, *map(count, (sum(row.tasks_run.values()), row.succeeded, row.failed))
 
 
 def _node_rows(contents: Contents, classes: list[ClassLoad]) -> list[tuple[str, ...]]:
@@ -184,5 +211,6 @@ def _node_rows(contents: Contents, classes: list[ClassLoad]) -> list[tuple[str, 
     ]
 
 
-def _worker_row(row: WorkerLoad) -> tuple[str, str, str, str]:
-    return row.name, count(row.users), count(row.counted), "none" if row.held is None else count(row.held)
+def _worker_row(row: WorkerLoad) -> tuple[str, ...]:
+    held = "none" if row.held is None else count(row.held)
+    return row.name, count(row.users), count(row.counted), held, "–" if row.failed is None else count(row.failed)

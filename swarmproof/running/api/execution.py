@@ -13,6 +13,7 @@ from pydantic import TypeAdapter
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.redaction import redact
 from swarmproof.faults.scheduling.schedule import FaultMistake
+from swarmproof.judge.checks.load.account import ClassLoad, classes_of
 from swarmproof.judge.checks.load.schedules import schedule_figures
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.records.measurements.latency import Summary
@@ -36,6 +37,7 @@ from swarmproof.running.api.result import (
     RequestStats,
     RunResult,
     ServiceStats,
+    UserStats,
 )
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.for_locustfile import text_for_locustfile
@@ -184,9 +186,15 @@ def result(exit_code: int, contents: Contents) -> RunResult:
         loads={
             row["name"]: TypeAdapter(LoadResult).validate_python(row) for row in schedule_figures(contents.info.load)
         },
+        users={row.name: _user_stats(row) for row in classes_of(contents.with_warm_up or latency, contents.info.load)},
         directory=directory,
         report=directory / REPORT_HTML if (directory / REPORT_HTML).is_file() else None,
     )
+
+
+def _user_stats(row: ClassLoad) -> UserStats:
+    missing = row.gave_up.total(), row.idle.total(), row.without_row.total()
+    return UserStats(row.asked, row.recorded.started, row.active, row.finished, *missing, *row.task_ends)
 
 
 def _metric_stats(info: MetricInfo) -> MetricStats:

@@ -264,6 +264,37 @@ class LoadResult:
 
 
 @dataclass(frozen=True)
+class UserStats:
+    """What became of the users of one class and of their tasks, including the warm-up.
+
+    Each step of a sequence counts as a task.
+    """
+
+    #: The most users that the test asked for at one time.
+    asked: int
+    #: Users that started, including those that replaced others.
+    started: int
+    #: Those of them that did some of the class's work.
+    active: int
+    #: Users that ended by themselves after their work.
+    finished: int
+    #: Users that ended after a failure.
+    gave_up: int
+    #: Users that kept running after a failure, and sent nothing more.
+    idle: int
+    #: Users that never got a row of a feed.
+    without_row: int
+    #: Tasks that ended without a failure.
+    tasks_completed: int
+    #: Tasks that had a failed request, or raised an exception.
+    tasks_failed: int
+    #: Tasks that ended without a request.
+    tasks_sent_nothing: int
+    #: Tasks that the end of the load or a ramp-down interrupted.
+    tasks_cut_off: int
+
+
+@dataclass(frozen=True)
 class ServiceStats:
     """One service with its child processes during the load. 100 percent is one core; NaN means not measured."""
 
@@ -332,6 +363,8 @@ class RunResult:
     next_steps: tuple[str, ...] = ()
     #: A `LoadResult` for each class with a `Load`, by name. The classes of `--rate` or `--iterations` are under "".
     loads: dict[str, LoadResult] = field(default_factory=dict)
+    #: The `UserStats` of each user class, by name.
+    users: dict[str, UserStats] = field(default_factory=dict)
 
     @property
     def ok(self) -> bool:

@@ -88,7 +88,8 @@ class Run:
             assert row == row | expected | {"succeeded": logged[name, True], "failed": logged[name, False]}
             last = max(second for second, asked in recorded[name].asked.items() if asked == users)
             assert recorded[name].running[last] == users - gave_up - finished
-        assert self.classes["Steady"]["tasks"] == [{"task": "browse", "runs": logged["Steady", True]}]
+        ends = {"completed": logged["Steady", True], "failed": 0, "sent_nothing": 0, "cut_off": 0}
+        assert self.classes["Steady"]["tasks"] == [{"task": "browse", "runs": logged["Steady", True], **ends}]
         if self.workers:
             counted = sum(worker["counted"] for worker in self.workers)
             assert len(self.log) - logged["listener", False] <= counted <= len(self.log)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from swarmproof.judge.kinds import FAILED_WORKER
 from swarmproof.records.run.load_kinds import MISSING_VARIABLE
 from tests.ground_truth.account.server import serving
 from tests.support.real_runs import RealRun
@@ -55,6 +56,15 @@ def test_workers_with_the_variables_that_they_read_pass(tmp_path):
 @pytest.mark.further
 def test_a_worker_without_them_is_named(tmp_path):
     result, seen, unknown = run_without(tmp_path, ["ACTION", "SHELF"])
-    assert seen["Reader", "broken"]
-    assert (result.returncode, unknown) == (2, {(MISSING_VARIABLE, "ACTION"), (MISSING_VARIABLE, "SHELF")})
+    failing, working = sorted(result.check("load")["evidence"]["workers"], key=lambda row: row["succeeded"])
+    assert (failing["succeeded"], failing["failed"]) == (0, seen["Reader", "broken"])
+    assert (working["succeeded"], working["failed"]) == (seen["Reader", "page"], 0)
+    variables = {(MISSING_VARIABLE, "ACTION"), (MISSING_VARIABLE, "SHELF")}
+    assert (result.returncode, unknown) == (2, {*variables, (FAILED_WORKER, failing["name"])})
     assert "marmalade" not in str(result.verdict)
+
+
+@pytest.mark.extended
+def test_tolerances_accept_such_a_worker(tmp_path):
+    result, _, _ = run_without(tmp_path, ["ACTION"], "--tolerate", "variables{ACTION}", "--tolerate", "failing-workers")
+    assert result.returncode == 0

@@ -12,6 +12,7 @@ from swarmproof.judge import kinds as finding_kinds
 from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.measurements.latency import FAILED
+from swarmproof.records.measurements.load_account import BETWEEN_TASKS
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
 
@@ -192,3 +193,67 @@ def test_either_advice_accepts_all_names_that_never_succeeded():
     assert [ruling.subject for ruling in rulings] == names
     limit = dict([advised(rulings[0], "--threshold")[0].split(" ", 1)])
     assert judged(tolerate=advised(rulings[0])) == judged(thresholds=limit) == []
+
+
+def idle(count, cause="failed request", tasks=0, since_s=0, until_s=19):
+    return [1000 + since_s, cause, CALL, BETWEEN_TASKS, tasks, 1000 + until_s, count]
+
+
+def ended(count, cause, tasks=0):
+    return [1000, cause, "accounts.csv", "shop.py:7", tasks, count]
+
+
+@pytest.mark.parametrize(
+    ("facts", "kind"),
+    [
+        ({"idle": [idle(3)]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(2)]}, finding_kinds.FEWER_USERS),
+        ({"idle": [idle(2)], "ends": [ended(1, "no row")]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(3, tasks=9, since_s=15)]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(3, until_s=5)]}, finding_kinds.FEWER_USERS),  # until a ramp-down
+        ({"idle": [idle(15, "failed task")]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(15, "finished")]}, finding_kinds.FEWER_USERS),  # silence alone
+        ({"idle": [idle(5, tasks=1), idle(15, "finished", 1)]}, None),  # one-time work
+        ({"idle": [idle(5), idle(15, "finished", 1)]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(5, tasks=3), idle(1, "finished")]}, finding_kinds.STOPPED_USERS),
+        ({"idle": [idle(5, tasks=9, since_s=15)], "longest_idle_s": 6}, None),  # the tasks rarely send
+        ({"idle": [idle(15)], "indirect": 9}, None),
+        ({"idle": [idle(20, "error", 9)], "task_ends": {"buy": [0, 20, 380, 0]}}, None),  # an unreported client
+        ({"ends": [ended(14, "no row"), ended(6, "finished", 2)]}, finding_kinds.STOPPED_USERS),
+        ({"ends": [ended(14, "no row"), ended(20, "finished", 2)], "started": 34}, None),  # replacements
+    ],
+)
+def test_idle_users_and_those_without_a_row_are_missing(facts, kind):
+    running = facts.get("started", 20) - sum(end[-1] for end in facts.get("ends", ()))
+    buyers = {"has_service": True, "started": 20, "tasks": {"buy": 400}, "task_ends": {"buy": [250, 0, 150, 0]}}
+    buyers["users"] = {1000 + second: [20, running] for second in range(20)}
+    case = with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers | facts)
+    assert next(iter(kinds(case)), None) == kind
+
+
+@pytest.mark.parametrize(
+    ("here", "elsewhere", "is_named"), [([0, 5], [250, 0], True), ([1, 99], [250, 0], False), ([0, 5], [99, 99], False)]
+)
+def test_a_worker_is_named_unless_chance_explains_its_failures(here, elsewhere, is_named):
+    case = Session(faults=()).at(CALL, range(25)).case()
+    case.facts["load"]["worker_counts"] = {name: {"process": name} for name in "ab"}
+    with_classes(case, Buyer={"has_service": True, "started": 4, "by_process": {"a": here, "b": elsewhere}})
+    assert kinds(case) == [finding_kinds.FAILED_WORKER] * is_named
+
+
+@pytest.mark.parametrize(
+    ("name", "destination", "redirected", "users", "is_noted"),
+    [
+        ("GET /admin", "/sign-in", 9, 4, True),
+        ("GET /admin", "/sign-in", 8, 4, False),
+        ("POST /notes", "/login", 9, 4, True),
+        ("POST /notes", "/thanks", 9, 4, False),
+        ("GET /", "/home", 9, 4, False),
+        ("GET /logout", "/login", 9, 9, False),
+    ],
+)
+def test_a_page_that_was_never_reached_is_noted(name, destination, redirected, users, is_noted):
+    case = Session(faults=()).at(CALL, range(25)).case()
+    with_classes(case, Buyer={"started": users, "requests": {name: [9, 0, 0, 0]}, "start_requests": ["POST /login"]})
+    case.latency.evidence.redirects.count(name, destination, 1000, redirected)
+    assert kinds(case) == [finding_kinds.UNREACHED_PAGE] * is_noted

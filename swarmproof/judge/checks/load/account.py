@@ -11,10 +11,12 @@ from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.loads.demand import constant_rate, peak_rate
 from swarmproof.records.loads.outcome import GroupOutcome
+from swarmproof.records.loads.profile import COMMON
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
-from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
+from swarmproof.records.measurements.load_account import ClassAccount, EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.service.task_times import TaskEnds
 
 
 @dataclass(frozen=True)
@@ -29,6 +31,8 @@ class ClassLoad:
     #: Its users only held their connections.
     is_holding: bool = False
     load: LoadInfo = field(default_factory=LoadInfo)
+    #: Whether a user or task that reported no request has done no work. Not so if a shared thread reports for it.
+    shows_idleness: bool = False
 
     @property
     def has_load(self) -> bool:
@@ -59,6 +63,38 @@ class ClassLoad:
     def has_run_tasks(self) -> bool:
         return any(self.recorded.tasks.values())
 
+    @cached_property
+    def ends_by_task(self) -> dict[str, TaskEnds]:
+        """Empty for a run of a release up to 0.4.0."""
+        ends = {name: TaskEnds(*counts) for name, counts in self.recorded.task_ends.items() if self.tasks_run.get(name)}
+        if self.shows_idleness:
+            return ends
+        return {
+            name: row._replace(completed=row.completed + row.sent_nothing, sent_nothing=0) for name, row in ends.items()
+        }
+
+    @property
+    def task_ends(self) -> TaskEnds:
+        return TaskEnds(*map(sum, zip(*self.ends_by_task.values(), strict=True)))
+
+    @property
+    def silent_tasks(self) -> list[str]:
+        """The tasks that ran, and never sent a request."""
+        if not self.recorded.has_service:  # earlier releases show it only for a whole class
+            return [] if self.task_requests or self.failed else list(+Counter(self.tasks_run))
+        rows = sorted(self.ends_by_task.items())
+        return [name for name, ends in rows if ends.sent_nothing and not (ends.completed or ends.failed)]
+
+    @property
+    def works_in_tasks(self) -> bool:
+        """Otherwise it does its work in `on_start`, if anywhere."""
+        return len(self.silent_tasks) < len(+Counter(self.tasks_run))
+
+    @cached_property
+    def reports_work(self) -> bool:
+        """Whether tasks have reported successes. If none has, they may use a client that reports nothing."""
+        return self.shows_idleness and self.task_ends.completed > 0
+
     @property
     def task_requests(self) -> dict[str, list[int]]:
         """The counts by request name, without those that only `on_start` accounts for."""
@@ -72,48 +108,121 @@ class ClassLoad:
     @property
     def finished(self) -> int:
         """The users that ended by themselves after their work."""
-        return self.recorded.ends.total() - self.gave_up.total()
+        return self.recorded.ends.total() - self._stopped_short.total()
+
+    @property
+    def gave_up(self) -> Counter[UserEnd]:
+        """The users that a failure ended."""
+        return Counter({end: count for end, count in self._stopped_short.items() if end.cause is not EndCause.NO_ROW})
+
+    @property
+    def idle(self) -> Counter[UserEnd]:
+        """The users that kept running after a failure, and sent nothing more."""
+        ends = _ends_of(self._idled_short)
+        return Counter({end: count for end, count in ends.items() if end.cause is not EndCause.NO_ROW})
+
+    @property
+    def without_row(self) -> Counter[UserEnd]:
+        """The users that stopped or idled because they never got a row of a feed."""
+        ends = self._stopped_short + _ends_of(self._idled_short)
+        return Counter({end: count for end, count in ends.items() if end.cause is EndCause.NO_ROW})
+
+    @property
+    def unused(self) -> int:
+        """The users that did no task's work, unlike others of their class, although nothing went wrong."""
+        ends = self.recorded.ends if self.has_run_tasks else Counter()
+        ends = ends + _ends_of(self._silent) if self.reports_work else ends
+        return sum(count for end, count in ends.items() if not end.tasks and end.cause is EndCause.FINISHED)
+
+    @property
+    def active(self) -> int:
+        """The users that did some of the class's work. A refused login is none."""
+        recorded = self.recorded
+        missing = sum(count for end, count in (self.gave_up + self.idle + self.without_row).items() if not end.tasks)
+        users = recorded.started - missing - self.unused
+        return min(users, recorded.active_users) if self.reports_work else users
 
     @cached_property
-    def gave_up(self) -> Counter[UserEnd]:
-        """The users that a failure ended.
+    def _silent(self) -> Counter[IdleUser]:
+        """The users whose final silence was longer than any after which a user of this class sent again."""
+        recorded = self.recorded
+        users = recorded.idle if self.shows_idleness and not recorded.visits else Counter()
+        return Counter(
+            {
+                user: count
+                for user, count in users.items()
+                if user.at_least_s > recorded.longest_idle_s
+                and (self.reports_work or user.end.cause is not EndCause.ERROR)
+            }
+        )
 
-        A user whose last request happened to fail is not among them if it got as far as one that finished: to the
-        same line, after as many tasks. A class that runs no task at all does its work in `on_start`.
-        """
-        ends, has_tasks = self.recorded.ends, self.has_run_tasks
-        finished = {end for end in ends if end.cause is EndCause.FINISHED}
-        finished |= {end for end in ends if end.cause is EndCause.NO_TASK and not has_tasks}
-        fewest_tasks = {end.line: end.tasks for end in sorted(finished, key=lambda end: -end.tasks) if end.line}
-        finished |= {
-            end
-            for end in ends
-            if end.cause in (EndCause.FAILED_REQUEST, EndCause.FAILED_TASK) and (end.tasks or not has_tasks)
-            if end.tasks >= fewest_tasks.get(end.line, end.tasks + 1)
-        }
-        # A user that went on after the failure may have logged out, which shows only if the others got further.
-        others = self.recorded.started - ends.total()
-        their_tasks = self.recorded.tasks.total() - sum(end.tasks * count for end, count in ends.items())
-        finished |= {end for end in ends if end.cause is EndCause.FAILED_TASK and their_tasks <= others * end.tasks}
-        return Counter({end: count for end, count in ends.items() if end not in finished})
+    @cached_property
+    def _stopped_short(self) -> Counter[UserEnd]:
+        recorded, ends = self.recorded, self.recorded.ends
+        others = recorded.started - ends.total()
+        their_tasks = recorded.tasks.total() - sum(end.tasks * count for end, count in ends.items())
+        short = _unfinished(ends, others, their_tasks, has_tasks=self.has_run_tasks)
+        rowless = Counter({end: count for end, count in short.items() if end.cause is EndCause.NO_ROW})
+        # During a ramp, Locust replaces the users that have used up a feed. Nobody asked for these further ones.
+        are_surplus = short != ends and recorded.started - rowless.total() >= self.asked
+        return short - rowless if are_surplus else short
+
+    @cached_property
+    def _idled_short(self) -> Counter[IdleUser]:
+        ends, tasks = _ends_of(self._silent), self.task_ends
+        their_tasks = tasks.completed + tasks.failed - sum(end.tasks * count for end, count in ends.items())
+        short = _unfinished(ends, self.recorded.started - ends.total(), their_tasks, has_tasks=self.works_in_tasks)
+        return Counter({user: count for user, count in self._silent.items() if user.end in short})
 
     @cached_property
     def missing_share(self) -> float:
-        """The share of the users that were missing because they gave up: on average, or at the end if that is more.
+        """The share of the users that gave up, idled or got no row: on average, or at the end if that is more.
 
-        During a ramp, Locust replaces such users.
+        During a ramp, Locust replaces the users that have ended.
         """
-        recorded, ended = self.recorded, Counter[int]()
-        for end, count in self.gave_up.items():
+        recorded, ended, idle_changes = self.recorded, Counter[int](), Counter[int]()
+        for end, count in self._stopped_short.items():
             ended[end.second] += count
-        missing = missing_seconds = at_end = 0
-        for second, asked in sorted(recorded.asked.items()):
-            # Workers can stop in different seconds, so the very last one may have only some of them.
-            at_end = missing
-            missing = min(missing + ended[second], max(0, asked - recorded.running[second]))
-            missing_seconds += missing
+        for user, count in self._idled_short.items():
+            idle_changes.update({user.end.second: count, user.until_s + 1: -count})
+        gone = idle = missing = missing_seconds = at_end = 0
+        for second in sorted({*recorded.asked, *idle_changes}):
+            idle += idle_changes[second]
+            if second in recorded.asked:
+                gone = min(gone + ended[second], max(0, recorded.asked[second] - recorded.running[second]))
+                # Workers can stop in different seconds, so the very last one may have only some of them.
+                at_end, missing = missing, gone + idle
+                missing_seconds += missing
         total = self.asked_by_second.total()
         return max(missing_seconds / total, max(at_end, missing) / self.asked) if total else 0.0
+
+
+def _ends_of(users: Counter[IdleUser]) -> Counter[UserEnd]:
+    ends = Counter[UserEnd]()
+    for user, count in users.items():
+        ends[user.end] += count
+    return ends
+
+
+def _unfinished(ends: Counter[UserEnd], others: int, their_tasks: int, *, has_tasks: bool) -> Counter[UserEnd]:
+    """Return the ends of the users that had not done their work. `others` are the users that went on.
+
+    A user whose last request happened to fail is not among them if it got as far as one that finished: to the same
+    line, after as many tasks. A class without tasks does its work in `on_start`.
+    """
+    finished = {end for end in ends if end.cause is EndCause.FINISHED}
+    finished |= {end for end in ends if end.cause is EndCause.NO_TASK and not has_tasks}
+    comparable = {end for end in ends if end.line and (end.tasks or not has_tasks)}
+    fewest_tasks = {end.line: end.tasks for end in sorted(finished & comparable, key=lambda end: -end.tasks)}
+    finished |= {
+        end
+        for end in comparable
+        if end.cause in (EndCause.FAILED_REQUEST, EndCause.FAILED_TASK)
+        if end.tasks >= fewest_tasks.get(end.line, end.tasks + 1)
+    }
+    # A user that went on after the failure may have logged out, which shows only if the others got further.
+    finished |= {end for end in ends if end.cause is EndCause.FAILED_TASK and their_tasks <= others * end.tasks}
+    return Counter({end: count for end, count in ends.items() if end not in finished})
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +234,9 @@ class WorkerLoad:
     counted: int
     #: None if the worker recorded nothing. Records can hold more than Locust counts, such as cancelled requests.
     held: int | None
+    #: `failed` includes connection attempts. Both are None for a run of a release up to 0.4.0.
+    succeeded: int | None = None
+    failed: int | None = None
 
     @property
     def is_complete(self) -> bool:
@@ -141,16 +253,22 @@ def classes_of(latency: LatencyStore, load: LoadInfo | None = None) -> list[Clas
         rows = [counts for row, counts in recorded.requests.items() if evidence.role_of(row) is not Role.CONNECT]
         succeeded, failed = sum(row[OK] for row in rows), sum(row[FAILED] + row[UNKNOWN] for row in rows)
         failed += recorded.raised_calls
-        classes.append(ClassLoad(name, recorded, succeeded, failed, name in holding, load or LoadInfo()))
+        shows_idleness = evidence.load.is_attributed(name) and name not in holding
+        classes.append(
+            ClassLoad(name, recorded, succeeded, failed, name in holding, load or LoadInfo(), shows_idleness)
+        )
     return classes
 
 
 def workers_of(latency: LatencyStore, load: LoadInfo) -> list[WorkerLoad]:
     """Return the workers of a run whose `latency` was read from its files."""
-    return [
-        WorkerLoad(name, count.users, count.requests, latency.by_process[count.process] if count.process else None)
-        for name, count in load.worker_counts.items()
-    ]
+    workers, account = [], latency.evidence.load
+    for name, count in load.worker_counts.items():
+        held = latency.by_process[count.process] if count.process else None
+        rows = [recorded.by_process.get(count.process, (0, 0)) for recorded in account.classes.values()]
+        outcomes = map(sum, zip(*rows, strict=True)) if account.has_service and count.process else ()
+        workers.append(WorkerLoad(name, count.users, count.requests, held, *outcomes))
+    return workers
 
 
 def peak_users(classes: Iterable[ClassLoad]) -> int:
@@ -162,22 +280,39 @@ def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
     if visits := sum(user_class.recorded.visits for user_class in classes):
         early = sum(user_class.recorded.visit_ends.total() for user_class in classes)
         yield plural(visits, "visit") + (f" ({grouped(early)} ended early)" if early else "")
-    if tasks := sum(user_class.task_count for user_class in classes if not user_class.recorded.visits):
-        yield plural(tasks, "task")
+    looping = [row for row in classes if not row.recorded.visits]
+    tasks, failed = sum(row.task_count for row in looping), sum(row.task_ends.failed for row in looping)
+    empty = sum(row.task_ends.sent_nothing for row in looping if row.reports_work or row.idle)
+    if tasks < sum(sum(row.tasks_run.values()) for row in looping):  # the ends are those of the sequences' steps
+        parts = {f"{plural(failed, 'step')} failed": failed, f"{plural(empty, 'step')} sent nothing": empty}
+    else:
+        parts = {f"{grouped(failed)} failed": failed, f"{grouped(empty)} more sent nothing": empty}
+        tasks -= empty
+    details = ", ".join(text for text, count in parts.items() if count)
+    if tasks or details:
+        yield plural(tasks, "task") + (f" ({details})" if details else "")
 
 
 def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
-    """Sum up the account, as in `20 users in 2 classes ran 412 tasks on 2 workers, 15 users gave up`."""
+    """Sum up the account, as in `5 of 20 users ran 412 tasks (3 failed) on 2 workers, 15 users gave up`."""
     if not (active := [user_class for user_class in classes if user_class.recorded.started]):
         return ""
     users = peak_users(row for row in classes if not row.has_load)
     users = min(users, load.target_users or users)  # while users move between workers, some are counted twice
-    text = plural(users + sum(row.asked for row in classes if row.has_load), "user")
+    users += sum(row.asked for row in classes if row.has_load)
+    working = sum(min(row.asked, row.active) for row in classes)
+    text = f"{grouped(working)} of " * (working < users) + plural(users, "user")
     if classes[1:]:
         text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
     if starting := sum(user_class.recorded.in_on_start for user_class in active if not user_class.is_holding):
         text += f" ({grouped(starting)} still in on_start at the end)"
-    text += f" ran {work}" if (work := " and ".join(_describe_work(active))) else " started"
+    text += (
+        f" ran {work}"
+        if (work := " and ".join(_describe_work(active)))
+        else " got to work"
+        if working < users
+        else " started"
+    )
     if workers:
         recorded = sum(worker.held is not None for worker in workers)
         text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
@@ -186,10 +321,13 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     ended = {
         "finished": sum(user_class.finished for user_class in active),
         "gave up": sum(user_class.gave_up.total() for user_class in active),
+        "idled after a failure": sum(user_class.idle.total() for user_class in active),
+        "got no row of a feed": sum(user_class.without_row.total() for user_class in active),
     }
     parts = [
         text,
         *_describe_schedules(load),
+        *_describe_cut_tasks(active, load),
         *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number),
     ]
     parts += map(str, user_deviations({user_class.name: user_class.recorded for user_class in classes}, load))
@@ -197,8 +335,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
         parts.append(f"{plural(restarted, 'user')} of silent workers started again")
     if surplus := surplus_arrivals(load):
         parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
-    working = (row for row in active if row.has_run_tasks and not row.is_holding)
-    if silent := [row.name for row in working if not (row.task_requests or row.failed)]:
+    if silent := [row.name for row in active if row.silent_tasks and not (row.works_in_tasks or row.is_holding)]:
         parts.append(f"the tasks of {name_some(silent)} reported no request")
     return ", ".join(parts)
 
@@ -216,7 +353,12 @@ def _describe_schedules(load: LoadInfo) -> Iterator[str]:
         yield f"{grouped(finished)} of {plural(sum(group.iterations for group in counted), 'iteration')} done"
     if lost := load.lost_tasks:
         yield f"{plural(lost, 'task')} of lost workers not repeated"
-    if cut := sum(outcome.cut_off for outcome in load.outcomes.values()):
-        yield f"{plural(cut, 'task')} cut off" + " at the end (see --stop-timeout)" * (
-            not (load.profile.class_groups or load.lost_workers)
-        )
+
+
+def _describe_cut_tasks(classes: Sequence[ClassLoad], load: LoadInfo) -> Iterator[str]:
+    """Only the scheduler knows of a sequence that was stopped between its steps, and of a lost worker's tasks."""
+    scheduled = {name: outcome.cut_off for name, outcome in load.outcomes.items()}
+    recorded = sum(row.task_ends.cut_off for row in classes if not (row.has_load or row.is_holding))
+    common = max(scheduled.pop(COMMON, 0), recorded)
+    if cut := common + sum(scheduled.values()):
+        yield f"{plural(cut, 'task')} cut off" + " (see --stop-timeout)" * (cut == common and not load.lost_workers)

@@ -6,6 +6,7 @@ from dataclasses import asdict
 from typing import Any, Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
@@ -22,6 +23,7 @@ from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation
 from swarmproof.judge.checks.load.early_ends import observations_of_load
 from swarmproof.judge.checks.load.failed_load import FailedLoad
 from swarmproof.judge.checks.load.nodes import Nodes
+from swarmproof.judge.checks.load.redirects import unreached_pages
 from swarmproof.judge.checks.load.schedules import observations_of_schedules, schedule_figures
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
@@ -36,18 +38,21 @@ from swarmproof.judge.kinds import (
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.load_account import EndCause, UserEnd
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.measurements.load_account import BETWEEN_TASKS, EndCause, UserEnd
+from swarmproof.records.run.observations import Observation, tolerate_options
+from swarmproof.records.service.task_times import TaskEnds
 
 NAME: Final = "load"
 
 #: The report lists all tasks.
 _TASKS_NAMED: Final = 10
+_MORE_ROWS: Final = "give the feed more rows, or reuse them with Feed(..., circle=True)"
 _WHY_ENDED: Final = {
-    EndCause.NO_TASK: "stopped before their first task",
-    EndCause.FAILED_REQUEST: "stopped after {detail} failed",
-    EndCause.FAILED_TASK: "stopped in a task in which {detail} failed",
-    EndCause.ERROR: 'stopped after the error "{detail}"',
+    EndCause.NO_TASK: "{stopped} before their first task",
+    EndCause.NO_ROW: "got no row of {detail}",
+    EndCause.FAILED_REQUEST: "{stopped} after {detail} failed",
+    EndCause.FAILED_TASK: "{stopped} after a task in which {detail} failed",
+    EndCause.ERROR: '{stopped} after the error "{detail}"',
     EndCause.EXCEPTION: "died of {detail}",
 }
 
@@ -68,6 +73,7 @@ def assess(case: Case) -> Assessment | None:
         *_of_users(classes),
         *_of_visits(case, classes),
         *_of_missing_rows(case, classes),
+        *unreached_pages(latency),
         *observations_of_connections(latency),
         *(() if case.info.load.used_up_feeds else _of_unused_users(classes)),
         *nodes.observations(),
@@ -118,10 +124,14 @@ def _of_tasks(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
 
 
 def _of_users(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
-    for user_class in (user_class for user_class in classes if user_class.gave_up):
-        text = _describe_ends(user_class.gave_up, f"{grouped(user_class.recorded.started)} {user_class.name} users")
-        kind = STOPPED_USERS if user_class.missing_share > MAX_MISSING_SHARE else FEWER_USERS
-        yield Observation(kind, user_class.name, text)
+    short = [row for row in classes if row.gave_up or row.idle or row.without_row]
+    tolerances = tolerate_options("early-end", [row.name for row in short])
+    for row in short:
+        reasons = _reasons(row.gave_up + row.without_row) + _reasons(row.idle, "sent nothing more")
+        text = _describe_ends(reasons, f"{grouped(row.recorded.started)} {row.name} users")
+        kind = STOPPED_USERS if row.missing_share > MAX_MISSING_SHARE else FEWER_USERS
+        remedy = _MORE_ROWS if row.without_row.total() > (row.gave_up + row.idle).total() else SEE_EXAMPLES
+        yield Observation(kind, row.name, text, next_step=f"{remedy}; if fewer users are intended, add {tolerances}")
 
 
 def _of_visits(case: Case, classes: Sequence[ClassLoad]) -> Iterator[Observation]:
@@ -136,7 +146,7 @@ def _of_visits(case: Case, classes: Sequence[ClassLoad]) -> Iterator[Observation
             continue
         missing = sum(count for end, count in ends.items() if not end.tasks)
         kind = STOPPED_USERS if missing > MAX_MISSING_SHARE * recorded.visits else FEWER_USERS
-        text = _describe_ends(ends, f"{grouped(recorded.visits)} visitors of {user_class.name}")
+        text = _describe_ends(_reasons(ends), f"{grouped(recorded.visits)} visitors of {user_class.name}")
         yield Observation(kind, user_class.name, text)
 
 
@@ -150,29 +160,31 @@ def _of_missing_rows(case: Case, classes: Sequence[ClassLoad]) -> Iterator[Obser
         if is_asked and recorded.without_row > MAX_MISSING_SHARE * begun:
             work = plural(begun, "visit" if recorded.visits else "task")
             text = f"{grouped(recorded.without_row)} of {work} of {user_class.name} got no row of a feed"
-            step = "give the feed more rows, or reuse them with Feed(..., circle=True)"
+            step = f"{_MORE_ROWS}; if that is intended, add {tolerate_options('early-end', [user_class.name])}"
             yield Observation(STOPPED_USERS, user_class.name, text, next_step=step)
 
 
-def _describe_ends(ends: Counter[UserEnd], out_of: str) -> str:
+def _reasons(ends: Counter[UserEnd], stopped: str = "stopped") -> Counter[str]:
     reasons: Counter[str] = Counter()
     for end, count in ends.items():
-        reasons[_WHY_ENDED[end.cause].format(detail=end.detail) + (f" ({end.line})" if end.line else "")] += count
+        cause = EndCause.FAILED_REQUEST if end.cause is EndCause.FAILED_TASK and not end.tasks else end.cause
+        where = f" ({end.line})" if end.line not in ("", BETWEEN_TASKS) else ""
+        reasons[_WHY_ENDED[cause].format(stopped=stopped, detail=end.detail) + where] += count
+    return reasons
+
+
+def _describe_ends(reasons: Counter[str], out_of: str) -> str:
     ((reason, count),) = reasons.most_common(1)
     text = f"{grouped(count)} of {out_of} {reason}"
     if others := reasons.total() - count:
-        text += f", and {grouped(others)} after other failures"
+        text += f", and {grouped(others)} more were missing for other reasons"
     return text
 
 
 def _of_unused_users(classes: Sequence[ClassLoad]) -> Iterator[Observation]:
-    for user_class in (user_class for user_class in classes if user_class.has_run_tasks):
-        recorded = user_class.recorded
-        if count := sum(
-            count for end, count in recorded.ends.items() if not end.tasks and end.cause is EndCause.FINISHED
-        ):
-            text = f"{grouped(count)} of {grouped(recorded.started)} {user_class.name} users stopped without a task"
-            yield Observation(FEWER_USERS, user_class.name, text)
+    for row in (row for row in classes if row.unused):
+        text = f"{grouped(row.unused)} of {grouped(row.recorded.started)} {row.name} users sent no request in any task"
+        yield Observation(FEWER_USERS, row.name, text)
 
 
 def _of_ramp(case: Case, classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad]) -> Iterator[Observation]:
@@ -190,8 +202,8 @@ def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
             yield f"the user class {user_class.name}: it got no user"
         elif not recorded.tasks and not user_class.succeeded:
             yield f"the user class {user_class.name}: it ran no task"
-        elif user_class.has_run_tasks and not user_class.task_requests:
-            yield f"the tasks of {user_class.name}: they reported no request"
+        elif silent := user_class.silent_tasks:
+            yield f"the tasks of {user_class.name} that reported no request: {name_some(silent, _TASKS_NAMED)}"
         if names := [name for name, count in user_class.tasks_run.items() if not count]:
             yield f"the tasks of {user_class.name} that never ran: {name_some(names, _TASKS_NAMED)}"
 
@@ -204,6 +216,12 @@ def _restarted(case: Case) -> Iterator[str]:
 def _figures(user_class: ClassLoad) -> dict[str, Any]:
     connections = user_class.recorded.connections
     visits = {"begun": user_class.recorded.visits, "ended_early": user_class.recorded.visit_ends.total()}
+    tasks = [{"task": name, "runs": count} for name, count in user_class.tasks_run.items()]
+    service: dict[str, Any] = {}
+    if user_class.recorded.has_service:
+        tasks = [row | user_class.ends_by_task.get(str(row["task"]), TaskEnds())._asdict() for row in tasks]
+        service = {"active": user_class.active, "idle": user_class.idle.total()}
+        service |= {"without_row": user_class.without_row.total(), "task_ends": user_class.task_ends._asdict()}
     return {
         "name": user_class.name,
         "asked": user_class.asked,
@@ -211,7 +229,8 @@ def _figures(user_class: ClassLoad) -> dict[str, Any]:
         "finished": user_class.finished,
         "gave_up": user_class.gave_up.total(),
         # A list, because redaction would hide the value of a key such as "refresh_token".
-        "tasks": [{"task": name, "runs": count} for name, count in user_class.tasks_run.items()],
+        "tasks": tasks,
+        **service,
         "succeeded": user_class.succeeded,
         "failed": user_class.failed,
         **({"visits": visits} if user_class.recorded.visits else {}),

@@ -1,4 +1,4 @@
-"""Finds the load that was attempted and never worked: all of it, a user class, a route or a request name."""
+"""Finds the load that was attempted and never worked: all of it, a worker, a user class, a route or a request name."""
 
 import math
 from collections import Counter, defaultdict
@@ -11,11 +11,20 @@ from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, TRY
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.load.account import ClassLoad, classes_of
+from swarmproof.judge.checks.load.account import ClassLoad, classes_of, workers_of
 from swarmproof.judge.checks.load.routes import REPEATED, failed_routes
 from swarmproof.judge.checks.performance.thresholds import accepted_failures, limited_failures
 from swarmproof.judge.holding import holding_classes, only_holds
-from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME, NO_CONNECTION, NO_SUCCESS, OVERLOAD, UNANSWERED_REQUESTS
+from swarmproof.judge.kinds import (
+    FAILED_CLASS,
+    FAILED_NAME,
+    FAILED_WORKER,
+    FEWER_USERS,
+    NO_CONNECTION,
+    NO_SUCCESS,
+    OVERLOAD,
+    UNANSWERED_REQUESTS,
+)
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.reconnects import is_overloaded
@@ -70,6 +79,7 @@ class FailedLoad:
         if whole := self.of_whole_load():
             yield whole
             return
+        yield from self._of_workers()
         tolerances = self._accounting.tolerances
         accepted = accepted_failures(self._case)
         expected = accepted | {
@@ -107,6 +117,24 @@ class FailedLoad:
         text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
         next_step = self._remedy(None) or self._if_overloaded(names)
         return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=next_step)
+
+    def _of_workers(self) -> Iterator[Observation]:
+        """Report the workers without any success, if their user classes worked elsewhere."""
+        load = self._case.info.load
+        has_hung = any(longest_us >= RELAPSE_S * 1e6 for _, longest_us in self._unanswered.values())
+        workers = workers_of(self._latency, load)
+        if not any(worker.succeeded for worker in workers):
+            return
+        for worker in (worker for worker in workers if worker.succeeded == 0):
+            process = load.worker_counts[worker.name].process
+            of_classes = (row.recorded.by_process for row in self._classes if process in row.recorded.by_process)
+            similar = [(*outcomes, 0) for by_process in of_classes for outcomes in by_process.values()]
+            if worker.failed and any(row[OK] for row in similar) and _is_systematic(worker.failed, similar):
+                text = f"all {grouped(worker.failed)} requests of the worker {worker.name} failed, unlike the others'"
+                yield Observation(FAILED_WORKER, worker.name, text)
+            elif has_hung and worker.held and not worker.counted and worker.name not in load.lost_workers:
+                text = f"the worker {worker.name} got no reply to its {plural(worker.held, 'request')}"
+                yield Observation(FEWER_USERS, worker.name, text, next_step="check its route to the host")
 
     def _if_overloaded(self, names: Sequence[str]) -> str:
         return LOWER_LOAD if is_overloaded(self._latency, names) else ""

@@ -33,13 +33,20 @@ from swarmproof.load.locust_adapter.users import (
 )
 from swarmproof.load.locust_adapter.visits.slots import Slot, VisitOver, is_visitor
 from swarmproof.records.measurements.evidence import TEXT_KEPT
-from swarmproof.records.measurements.load_account import MAX_TASK_NAMES, OTHER_TASKS, EndCause, UserEnd
+from swarmproof.records.measurements.load_account import (
+    BETWEEN_TASKS,
+    MAX_TASK_NAMES,
+    OTHER_TASKS,
+    EndCause,
+    IdleUser,
+    UserEnd,
+)
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.class_service import ProcessService
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.user_life import LANE, USER_LIFE, UserLife, life_of
+from swarmproof.records.tracking.user_life import LANE, USER_LIFE, Failure, UserLife, life_of
 
 #: A logged message can differ for each visit, so only this many are kept.
 _MAX_VISIT_ERRORS: Final = 20
@@ -144,7 +151,10 @@ class UserCensus:
         unwrap_on_stop(user)  # its reference cycle would keep the user's sockets open
         life.service.close(time.monotonic_ns())
         class_name = life.class_name
-        if not self._is_loading or life.task_runs is not self._task_runs.get(class_name):  # of an earlier test
+        if life.task_runs is not self._task_runs.get(class_name):  # of an earlier test
+            return
+        if not self._is_loading:
+            _count_if_idle(life)
             return
         self._count_users(_this_second())
         self._running[class_name] -= 1
@@ -161,6 +171,8 @@ class UserCensus:
             end = life.end or _end_of(user, life, greenlet.exception)
             recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
             self.on_end(class_name)
+        else:
+            _count_if_idle(life)
 
     def _end_interruptions(self, life: UserLife, *, has_ended_itself: bool) -> None:
         """Those of a user that the end of the load has stopped remain open."""
@@ -189,6 +201,8 @@ class _VisitCensus:
 
     def note_early_end(self, visitor: Any, life: UserLife, error: BaseException | None) -> None:
         end = life.end or _end_of(visitor, life, error)
+        if end.cause is EndCause.NO_ROW:  # each visitor is new, and `without_row` counts these
+            end = end._replace(cause=EndCause.FINISHED, detail="")
         if end.cause is EndCause.FINISHED and not life.tasks:
             if isinstance(error, StopIteration):  # within a task, `note_end` has counted it
                 recorder.evidence.load.classes[life.class_name].without_row += 1
@@ -229,6 +243,7 @@ def note_end(user: Any) -> None:
         life.service.close(time.monotonic_ns())
     if life is not None and life.end is None and is_stop:
         life.end, life.lacks_row = _end_of(user, life, error), isinstance(error, StopIteration)
+        life.idle = _idleness_of(user, life, life.end.line)
         if life.tasks and isinstance(error, StopIteration):
             recorder.evidence.load.classes[life.class_name].without_row += 1
 
@@ -246,10 +261,12 @@ def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
     # Our clients count their successes in batches, but their pace knows when the last request ended.
     returned_ns = getattr(getattr(user, "pace", None), "returned_ns", 0)
     failure = life.failure
-    if isinstance(error, StopIteration):  # a feed has no row left
+    if failure and failure.cause is EndCause.NO_ROW and failure.at_ns >= life.service.active_ns:
+        return end(failure.cause, _detail_of(failure), tasks=max(life.tasks - life.service.empty_tasks, 0))
+    if isinstance(error, StopIteration):  # a feed has no further row
         return end(EndCause.FINISHED)
     if failure and not (life.tasks and isinstance(returned_ns, int) and returned_ns > failure.at_ns):
-        return end(failure.cause, redact(failure.detail).strip().partition("\n")[0][:TEXT_KEPT])
+        return end(failure.cause, _detail_of(failure))
     if is_error(handled):
         return end(EndCause.ERROR, type(handled).__name__)
     operation, in_task = life.failed_request
@@ -258,8 +275,38 @@ def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
     return end(EndCause.NO_TASK if not life.tasks and (life.has_start_request or returned_ns) else EndCause.FINISHED)
 
 
+def _idleness_of(user: Any, life: UserLife, line: str) -> IdleUser | None:
+    """A user is idle if its tasks send nothing, or if it has spent most of its time at this line of the script."""
+    service, now_ns, tasks = life.service, time.monotonic_ns(), life.tasks
+    since_ns = service.active_ns or life.started_ns
+    if service.empty_tasks:
+        # With a line, the stop has interrupted one more task.
+        tasks, line = max(tasks - service.empty_tasks - bool(line), 0), BETWEEN_TASKS
+    elif not line or _is_asleep(user) or now_ns - since_ns < since_ns - life.started_ns:
+        return None
+    cause, detail = EndCause.FINISHED, ""
+    operation, in_task = life.failed_request
+    if life.failure and life.failure.at_ns >= service.active_ns:
+        cause, detail = life.failure.cause, _detail_of(life.failure)
+    elif in_task >= tasks and service.empty_tasks:
+        cause, detail = EndCause.FAILED_TASK, operation
+    idle = IdleUser(UserEnd(since_ns // NS_PER_S, cause, detail, line, tasks), now_ns // NS_PER_S)
+    return idle if idle.at_least_s > 0 else None
+
+
+def _count_if_idle(life: UserLife) -> None:
+    if life.idle is not None:
+        recorder.evidence.load.classes[life.class_name].idle[life.idle] += 1
+
+
+def _detail_of(failure: Failure) -> str:
+    return redact(failure.detail).strip().partition("\n")[0][:TEXT_KEPT]
+
+
 def _script_line(error: BaseException | None) -> str:
     steps = [step for step in traceback.walk_tb(error.__traceback__ if error else None) if is_users(step[0])]
+    # The frames of gevent's compiled modules have relative file names, like those of a script.
+    steps = [step for step in steps if not str(step[0].f_globals.get("__name__")).startswith("gevent.")]
     return next((f"{Path(frame.f_code.co_filename).name}:{number}" for frame, number in reversed(steps)), "")
 
 
