@@ -1,7 +1,6 @@
 """The files that repeat a run's latencies for other tools. No verdict needs them, and they can be written later."""
 
-import shlex
-
+from swarmproof.core.portable import system
 from swarmproof.records.measurements.hlog import write_hlog
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
@@ -32,4 +31,4 @@ def missing_exports_warning(run: RunDirectory, error: str = "") -> str:
     if not missing or not any(run.latency_dir.glob("*.msgpack")):
         return error and f"cannot write the exports: {error}"
     what = ", ".join(missing) + (error and f" ({error})")
-    return f"not written: {what}; run `swarmproof report --exports {shlex.quote(str(run.path))}`"
+    return f"not written: {what}; run `swarmproof report --exports {system.quote(str(run.path))}`"

@@ -1,6 +1,5 @@
 """One test: follows Locust while it runs, injects the faults on schedule, runs the final reads and concludes."""
 
-import shlex
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
@@ -9,6 +8,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.portable import system
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
@@ -188,7 +188,7 @@ class Session:
         if not run.file(RECORDS_JSON).exists():
             self.note(RunInfo(interrupted=True, ending=Ending(cause=TERMINATED)).to_json())
         if run.file(PROGRESS_JSONL).exists() and not run.file(VERDICT_JSON).exists():
-            command = f"swarmproof check {shlex.quote(str(run.path))}"
+            command = f"swarmproof check {system.quote(str(run.path))}"
             self._printer.warn(f"the run was terminated without a verdict; `{command}` reports what was recorded")
 
     def _stop(self) -> None:

@@ -11,6 +11,7 @@ MAX_MODULES = 25
 SOURCE = ("swarmproof", "users", "servers", "locustfiles")
 #: Folders of tests/ whose subject is not one package.
 ACROSS_PACKAGES = {
+    "platforms",
     "benchmarks",
     "documents",
     "end_to_end",

@@ -1,11 +1,12 @@
 """`swarmproof new protocol`, `new store`, `new cluster`, `new plan`, `new workers` and `new api`."""
 
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
 import typer
+
+from swarmproof.core.portable import system
 
 app = typer.Typer(name="new", no_args_is_help=True)
 
@@ -59,7 +60,7 @@ def _list_files(name: str, folder: Path, written: Sequence[tuple[Path, str]], hi
     for path, what in written:
         typer.echo(f"{path!s:<{len(str(folder)) + len(name) + 20}}  {what}")
     typer.echo(
-        f"\nnow: cd {shlex.quote(str(folder))} && swarmproof try plan.toml\nthen: swarmproof run plan.toml\n{hint}"
+        f"\nnow: cd {system.quote(str(folder))} && swarmproof try plan.toml\nthen: swarmproof run plan.toml\n{hint}"
     )
 
 
@@ -142,8 +143,8 @@ def plan(
             typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
         if warning := warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
             typer.echo(f"warning: {warning}", err=True)
-    typer.echo(f"now: swarmproof try {shlex.quote(str(output))}")
-    typer.echo(f"then: swarmproof run {shlex.quote(str(output))}")
+    typer.echo(f"now: swarmproof try {system.quote(str(output))}")
+    typer.echo(f"then: swarmproof run {system.quote(str(output))}")
 
 
 @app.command()

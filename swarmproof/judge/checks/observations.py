@@ -1,12 +1,12 @@
 """The check `observations`: what the run's processes reported as abnormal, and failed requests."""
 
-import shlex
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import LOWER_LOAD
+from swarmproof.core.portable import system
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
@@ -108,7 +108,7 @@ def _of_listeners(listeners: LatencyStore, limited: Collection[str | None]) -> I
     failed = {name: count for name, count in failures_of(listeners).items() if name not in limited}
     if names := list(failed):
         text = f"{plural(sum(failed.values()), 'request')} failed in test_start or test_stop ({name_some(names, 2)})"
-        limit, tolerance = shlex.quote(f"fail_ratio{{{names[0]}}} <= 0"), shlex.quote(f"failures{{{names[0]}}}")
+        limit, tolerance = system.quote(f"fail_ratio{{{names[0]}}} <= 0"), system.quote(f"failures{{{names[0]}}}")
         step = f"to fail the run on that, add --threshold {limit}; if it may fail, add --tolerate {tolerance}"
         yield Observation(FAILED_REQUESTS, "", text, next_step=step)
 
@@ -136,7 +136,7 @@ def _of_breakers(
 def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
     if is_overloaded(latency, names):
         return f"{LOWER_LOAD}; if the overload is intended, add --tolerate overload"
-    tolerance = shlex.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
+    tolerance = system.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
     limit = "to fail the run on such requests, add --threshold 'fail_ratio < 1%'"
     return f"{limit}; if {name_some(names, 2)} may fail, add --tolerate {tolerance}"
 

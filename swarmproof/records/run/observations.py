@@ -11,13 +11,13 @@ Whoever notices one reports it in one of three ways:
 
 import json
 import re
-import shlex
 import threading
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from typing import Final
 
 from swarmproof.core.message import Message
+from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import redact
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.appending import append_text
@@ -70,7 +70,7 @@ def split_tolerance(text: str) -> tuple[str, str | None]:
 
 def tolerate_options(name: str, subjects: Iterable[str]) -> str:
     """Return the options that tolerate all these subjects, quoted for a shell."""
-    return shlex.join(word for subject in subjects for word in ("--tolerate", f"{name}{{{subject}}}"))
+    return shell_command(word for subject in subjects for word in ("--tolerate", f"{name}{{{subject}}}"))
 
 
 def append_observation(run: RunDirectory, observation: Observation) -> None:

@@ -1,12 +1,12 @@
 """Completes next steps with what a check does not know: the arguments of `swarmproof try`, and the path of a log."""
 
 import re
-import shlex
 import tomllib
 from pathlib import Path
 from typing import Final
 
 from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS
+from swarmproof.core.portable.text import shell_command
 from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
 from swarmproof.report.contents import Contents
 
@@ -18,7 +18,7 @@ def completed(step: str, contents: Contents) -> str:
     """Add the arguments of `swarmproof try`, which also takes the place of examples that the report does not have."""
     if SEE_EXAMPLES in step and not contents.failure_examples:
         step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
-    return _TRY.sub(lambda found: f"{found[0]} {shlex.join(try_arguments(contents.info))}", step)
+    return _TRY.sub(lambda found: f"{found[0]} {shell_command(try_arguments(contents.info))}", step)
 
 
 def try_arguments(info: RunInfo) -> list[str]:

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shlex
 import shutil
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
@@ -12,6 +11,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_VALID
+from swarmproof.core.portable import system
 from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import redact, redact_data
 from swarmproof.judge.verdict import NOTHING_CLAIMED
@@ -89,7 +89,7 @@ class Summary:
 
 def shown_path(path: Path) -> str:
     """As a word of a command line; relative if it lies below the working directory."""
-    return shlex.quote(str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path))
+    return system.quote(str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path))
 
 
 def cost_cells(trial: Trial) -> list[str]:

@@ -99,11 +99,13 @@ WITH_OPENSSL = {"gevent.ssl.SSLContext": "__new__ load_verify_locations set_defa
 WITHOUT_OPENSSL = {"geventhttpclient.connectionpool": "init_ssl_context"}
 #: Not seen in the run below: they need another library, or are restored during the start.
 UNSEEN = {
+    "gevent.hub.signal": "__init__",
     "httpx.Client": "send",
     "httpx.HTTPTransport": "handle_request",
     "httpx.Response": "iter_raw",
     "importlib.metadata": "entry_points",
     "locust.argument_parser": "get_parser",
+    "ntpath": "exists isdir isfile lexists",
 }
 #: What is replaced on single objects or added to classes, by the name of the variable in the adapter. "[]" is an item.
 REPLACED = {
@@ -135,6 +137,7 @@ ASSIGNED = {
     "greenlet": "switch switch_out",
     "pool": "urlopen",
     "raw": "readinto",
+    "time": "monotonic monotonic_ns time time_ns",  # on Windows
 }
 #: Assignments that only look like patches: they set data, or the object is ours.
 NAMESAKES = {

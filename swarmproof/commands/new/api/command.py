@@ -2,7 +2,6 @@
 
 import itertools
 import re
-import shlex
 import statistics
 import sys
 from collections import defaultdict
@@ -26,6 +25,8 @@ from swarmproof.commands.new.api.session import Login, OwnSession, needs_login
 from swarmproof.commands.new.api.skips import Skip
 from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, write_new
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.portable import system
+from swarmproof.core.portable.text import shell_command
 from swarmproof.judge.verdict import plural
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.errors import TargetError
@@ -173,7 +174,7 @@ class _Command:
             what = "starts the application, kills it under load," if target else "runs that load"
             self._say(f"{folder / _PLAN}: {what} and checks the result")
         self._show_variables()
-        plan = shlex.quote(str(folder / _PLAN))
+        plan = system.quote(str(folder / _PLAN))
         if not measured.resources:
             raise NewFilesError(
                 f"no resource could be proved; correct and uncomment one in {file}, then: swarmproof try {plan}"
@@ -195,7 +196,7 @@ class _Command:
         given |= {"--include": options.include, "--parameter": options.parameters}
         given["--directory"] = [] if folder == Path() else [str(folder)]
         words = [word for flag, values in given.items() for value in values if value for word in (flag, value)]
-        command = shlex.join(map(login.shown, [options.source, *words, *["--yes"] * options.is_allowed]))
+        command = shell_command(map(login.shown, [options.source, *words, *["--yes"] * options.is_allowed]))
         headers = "".join(f' --header "{name}: ${login.variable(name)}"' for name in login.headers)
         for line in output.include_lines(self._skips, f"swarmproof new api {command}{headers}"):
             typer.echo(printable(line))  # redaction would take the name of a variable for the login

@@ -1,6 +1,5 @@
 """The lines that `swarmproof new api` prints. What they leave out for a large API is in the locustfile."""
 
-import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -12,6 +11,7 @@ from swarmproof.commands.new.api.pacing import WRITERS, Measured, Pace
 from swarmproof.commands.new.api.recipe import Found, Refused
 from swarmproof.commands.new.api.refusals import why_path_is_refused
 from swarmproof.commands.new.api.skips import Skip, SkipKind
+from swarmproof.core.portable import system
 from swarmproof.judge.verdict import plural
 from swarmproof.workloads.resources.proof import UPDATE
 
@@ -33,13 +33,13 @@ def skips_of(candidates: Iterable[Candidate]) -> list[tuple[str, Skip]]:
 
 def remedies(skip: Skip) -> list[str]:
     """Return the alternative options with which it is tried."""
-    include = f"--include {shlex.quote(skip.include)}" if skip.include else ""
-    further = f" --include {shlex.quote(skip.further_include)}" if skip.further_include else ""
+    include = f"--include {system.quote(skip.include)}" if skip.include else ""
+    further = f" --include {system.quote(skip.further_include)}" if skip.further_include else ""
     return list(filter(None, [include, _parameters(skip.parameters) + further]))
 
 
 def _parameters(names: Iterable[str]) -> str:
-    return " ".join(f"--parameter {shlex.quote(f'{name}=VALUE')}" for name in dict.fromkeys(names))
+    return " ".join(f"--parameter {system.quote(f'{name}=VALUE')}" for name in dict.fromkeys(names))
 
 
 def skipped_lines(skips: Sequence[tuple[str, Skip]], others: Sequence[tuple[str, Skip]], most: int) -> Iterator[str]:

@@ -1,12 +1,12 @@
 """The held and dropped connections of a load: their observations, their figures and their summary."""
 
-import shlex
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import SEE_EXAMPLES
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import holding_classes, peak_open
@@ -26,7 +26,7 @@ def observations_of_connections(latency: LatencyStore) -> Iterator[Observation]:
         kind = NOT_HELD if name in holding else DROPPED_CONNECTION
         for cause, _ in drop_counts(account.connections):
             code, text = str(cause.code or ""), redact(f"a connection of {name} was dropped: {cause}")
-            tolerance = shlex.quote(f"drops{{{code}}}") if code else "drops"
+            tolerance = system.quote(f"drops{{{code}}}") if code else "drops"
             step = f"see in the server's log why it ended them; if that is expected, add --tolerate {tolerance}"
             for second, count in account.connections.drops[cause].items():
                 yield Observation(kind, code, text, second * NS_PER_S, count=count, next_step=step)

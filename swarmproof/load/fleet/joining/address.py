@@ -2,11 +2,11 @@
 
 import ipaddress
 import re
-import shlex
 import socket
 from contextlib import suppress
 from typing import NamedTuple
 
+from swarmproof.core.portable.text import shell_command
 from swarmproof.load.fleet.startup.launch import EVERY_INTERFACE, MASTER_PORT
 from swarmproof.targets.runtime.errors import TargetError
 
@@ -34,4 +34,4 @@ class MasterAddress(NamedTuple):
 def worker_command(bind_host: str, port: int) -> str:
     """Return the shell command that joins a master on this machine."""
     host = socket.gethostname() if bind_host in EVERY_INTERFACE else bind_host.strip("[]")
-    return shlex.join(["swarmproof", "worker", str(MasterAddress(host, port))])
+    return shell_command(["swarmproof", "worker", str(MasterAddress(host, port))])
