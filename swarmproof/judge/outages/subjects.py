@@ -59,6 +59,8 @@ class Requests:
         self.subjects = _subjects(latency, ordinary)
         asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
         self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
+        if all(map(self.counts_only_failures, self._answered)):  # the users only listen
+            self._answered = []
 
     @cached_property
     def interruptions(self) -> list[Interruption]:

@@ -11,7 +11,7 @@ from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.latency import OK
-from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
 
@@ -69,6 +69,10 @@ class Background:
             line = self._requests.timeline(self._names, usual_until=self._first.first)
             lengths_s.append(line.usual_times(None, self._first.first).percentile_us(99) / US_PER_S)
             poll_s = max(line.polls_s.values(), default=0.0)
+        elif self._requests.latency.evidence.intervals.issuperset(self._names):
+            # A few pushes at random times can look regular to one user. Those of all users show how far apart they are.
+            periods = (None, self._first.first), (int(self._calm_s), None)
+            lengths_s += [self._line.histogram(*period).percentile_us(90) / US_PER_S for period in periods]
         return max(poll_s, STALL_FACTOR * max(lengths_s, default=0.0))
 
     @cached_property
@@ -80,9 +84,12 @@ class Background:
 
     @cached_property
     def runs_dry(self) -> bool:
-        """Whether it ceased for good about as often before the faults as after them, as a finite feed does."""
+        """Whether it ceased for good about as often without a fault, as a finite feed or one-time work does."""
         begin_s = self._first.begin_s
         unended = [row for row in self._rows if row.ending is not InterruptionEnd.SERVED]
-        earlier = sum(row.users for row in unended if row.noticed_s < begin_s)
-        at_once = sum(row.users for row in unended if row.noticed_s >= begin_s and row.first_s <= self._first.healed_s)
-        return earlier > 0 and at_once <= STALL_FACTOR * earlier
+        others = sum(
+            row.users
+            for row in unended
+            if row.noticed_s < begin_s or (row.activity is Activity.IDLE and row.first_s > self._calm_s)
+        )
+        return 0 < sum(row.users for row in unended) - others <= STALL_FACTOR * others

@@ -15,6 +15,7 @@ from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
 
 #: The kinds that consist of attempts. The others are pauses.
@@ -50,6 +51,13 @@ class FaultWindow:
         #: Until then, any user may have met the fault or its outage.
         self.over_s = min(max([healed_s, *ends_s]), impact.deadline_s)
         self._down = set(impact.unrecovered)
+
+    def takes_over(self, row: Interruption) -> bool:
+        """Whether it began with an ordinary failure just before this fault, and went on after it."""
+        begin_s = self.impact.begin_s
+        if row.kind not in _ATTEMPTS or not (row.was_regular and row.noticed_s < begin_s < row.last_s):
+            return False
+        return _attempts(row) * (begin_s - row.noticed_s) < MIN_FAILURES * (row.last_s - row.noticed_s)
 
     def passes_on(self, row: Interruption) -> bool:
         """Whether its users failed after the next fault too, and tried too seldom to show that they did in between."""
@@ -119,10 +127,12 @@ class FaultWindow:
 
     def _has_given_up(self, row: Interruption) -> bool:
         """Whether users that had been served stopped, idled or were stuck after their last failure."""
-        if row.served_s is None or row.resumed_s is not None or self._has_left(row):
+        if row.served_s is None or row.resumed_s is not None:
             return False
         if row.ending is InterruptionEnd.STOPPED:
             return True
+        if self._has_left(row) and row.end_s < self.impact.deadline_s:
+            return False
         # A request that is still unanswered has a row of its own.
         patience_s = {Activity.IDLE: RELAPSE_S, Activity.BUSY: self.impact.bound_s}.get(row.activity)
         return patience_s is not None and row.end_s - max(row.last_s, self.over_s) >= patience_s
@@ -138,9 +148,7 @@ class FaultWindow:
             length_s -= self._stalls.delay_s(row.first_s, row.last_s)
             if length_s < max(HANGS_S, STALL_FACTOR * row.usual_s):
                 return None
-        if background.is_ordinary_pause(length_s):
-            return None
-        if not (row.was_regular or (background.had_worked and not background.was_pending)):
+        if background.is_ordinary_pause(length_s) or not self._was_regular(row, background):
             return None
         denied_s = row.last_s - self._stalls.lateness_s(row.last_s)
         is_during = row.first_s <= self.over_s + row.usual_s
@@ -161,13 +169,22 @@ class FaultWindow:
             return Fate(row, Outcome.UNTRIED)
         return Fate(row, Outcome.UNSERVED, denied_s=denied_s if is_request or row.kind is InterruptionKind.PUSH else 0)
 
+    def _was_regular(self, row: Interruption, background: Background) -> bool:
+        """Whether its users could expect the reply or push that they did not get."""
+        if row.kind is InterruptionKind.SILENCE:  # regular pushes have rows of their own
+            return self._requests.latency.evidence.role_of(row.name) is not Role.PUSH
+        if row.kind is InterruptionKind.PUSH and row.has_relapsed:
+            # It consists of several gaps, each of which may be ordinary for other users.
+            return not background.is_ordinary_pause(STALL_FACTOR * max(HANGS_S, STALL_FACTOR * row.usual_s))
+        return row.was_regular or (background.had_worked and not background.was_pending)
+
     def _has_ended(self, row: Interruption) -> bool:
         return row.ending is InterruptionEnd.SERVED and row.end_s <= self._requests.cutoff_s
 
     def _has_left(self, row: Interruption) -> bool:
-        """Whether its users were no longer needed, or their worker was lost."""
-        is_lost = row.ending is InterruptionEnd.OPEN and row.end_s < self._requests.end_s - RELAPSE_S
-        return is_lost or row.ending is InterruptionEnd.EXCUSED
+        """Whether its users were no longer needed, or their worker was lost, well before the load ended."""
+        is_unended = row.ending in (InterruptionEnd.OPEN, InterruptionEnd.EXCUSED)
+        return is_unended and row.end_s < self._requests.end_s - RELAPSE_S
 
 
 def _attempts(row: Interruption) -> float:

@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, State, UnservedUsers
@@ -14,7 +15,13 @@ from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
 from swarmproof.records.service.interruptions import Interruption, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
-_Group = tuple[str, InterruptionKind, str, str]
+
+class _Group(NamedTuple):
+    class_name: str
+    kind: InterruptionKind
+    #: Empty for the kinds that concern all requests of a user.
+    route: str
+    destination: str
 
 
 def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
@@ -33,7 +40,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
             groups[_group_of(row)].append(row)
     fates: dict[FaultWindow, list[Fate]] = defaultdict(list)
     for (_, _, route, _), rows in groups.items():
-        background = Background(rows, names[route] or [rows[0].name], requests, impacts)
+        background = Background(rows, names[route] or sorted({row.name for row in rows}), requests, impacts)
         for window, within in _by_window(rows, windows).items():
             fates[window] += window.fates(within, background)
     for window in windows:
@@ -43,7 +50,8 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
 
 
 def _group_of(row: Interruption) -> _Group:
-    return row.class_name, row.kind, route_of(row.name), row.destination
+    route = "" if row.kind in (InterruptionKind.SILENCE, InterruptionKind.CONNECTION) else route_of(row.name)
+    return _Group(row.class_name, row.kind, route, row.destination)
 
 
 def _present(running: Counter[int], impact: Impact) -> int:
@@ -54,7 +62,7 @@ def _by_window(rows: Sequence[Interruption], windows: Sequence[FaultWindow]) -> 
     begins_s = [window.impact.begin_s for window in windows]
     found = defaultdict(list)
     for row in interruptible(rows):
-        if place := bisect_right(begins_s, row.last_noticed_s):
+        if place := bisect_right(begins_s, row.last_noticed_s) or windows[0].takes_over(row):
             for window in windows[place - 1 :]:
                 found[window].append(row)
                 if not window.passes_on(row):
@@ -107,7 +115,7 @@ def _unserved(impact: Impact, fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
     for fate in fates:
         is_late = fate.outcome is Outcome.SERVED and impact.deadline_s < min(fate.denied_s, impact.next_s)
         if is_late or fate.outcome is Outcome.UNSERVED:
-            groups[fate.row.kind, route_of(fate.row.name), is_late].append(fate)
+            groups[fate.row.kind, _group_of(fate.row).route, is_late].append(fate)
     for alike in groups.values():
         rows = [fate.row for fate in alike]
         example = max(rows, key=lambda row: (row.users, row.last_s))

@@ -1,0 +1,195 @@
+"""A few users that a fault leaves unserved are found and counted, and their healthy twins pass."""
+
+import itertools
+
+import pytest
+
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.outages.ending import Wait, awaited
+from swarmproof.judge.outages.recovery import RecoveryTime
+from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
+from swarmproof.records.measurements.generator_stalls import Stall
+from swarmproof.records.service.interruptions import InterruptionEnd
+from tests.judge.outages.test_reconnects import CALL, TICK
+from tests.judge.outages.users.simulation import Crowd
+
+PAGE, ORDER = "GET /", "POST /order"
+VICTIMS = 2
+seeds = pytest.mark.parametrize("seed", range(2))
+
+
+def judged(crowd, limit="< 6s"):
+    case = crowd.case(recovery=limit)
+    check = liveness.check(case)
+    return check.verdict, thresholds.check(case).verdict, *RecoveryTime.of(check.evidence).users
+
+
+def shopper(harm="", *, think_s=1.0, flaky=0.0, since_s=10, until_s=999):
+    def script(user):
+        crowd = user.crowd
+        while True:
+            flaw = harm if user.number < VICTIMS and since_s < user.now_s < until_s else ""
+            if flaw == "is blocked":
+                yield 999
+            yield from user.request(PAGE, fails=crowd.is_down)
+            yield from user.request(
+                ORDER,
+                fails=crowd.is_down or flaw in ("fails", "idles", "stops", "leaves") or crowd.rng.random() < flaky,
+                takes_s=999 if flaw == "hangs" and not crowd.is_down else 0.005,
+                leads_to="/login" if flaw == "is redirected" else "/thanks",
+            )
+            if flaw == "idles":
+                yield from user.idle()
+            if flaw in ("stops", "leaves"):
+                return user.leave(InterruptionEnd.STOPPED if flaw == "stops" else InterruptionEnd.EXCUSED)
+            yield from user.think(think_s)
+
+    return script
+
+
+def listener(*, deaf_until_s=0, beside="", gap_s=lambda _: 0.25):
+    def script(user):
+        while True:
+            yield from user.connect()
+            if beside == "snapshot":
+                user.push()
+            yield gap_s(user)
+            while not user.crowd.is_down:
+                if not (user.number < VICTIMS and 10 < user.now_s < deaf_until_s):
+                    user.push()
+                if beside == "heartbeats":
+                    user.push("rpc push ping")
+                elif beside == "calls":
+                    yield from user.request(CALL)
+                yield gap_s(user)
+
+    return script
+
+
+@seeds
+@pytest.mark.parametrize("think_s", [0.5, 3])
+def test_the_affected_users_are_counted_once(think_s, seed):
+    crowd = Crowd(shopper(think_s=think_s), seed=seed)
+    *verdicts, users = judged(crowd, "< 3.5s")
+    assert verdicts == [VALID, VALID]
+    assert (users.present, users.affected, users.served_again) == (20, len(crowd.harmed), len(crowd.harmed))
+    assert users.at_least_s < 2.1
+    assert 2 < users.after_s < 2.1 + 1.5 * think_s
+
+
+@seeds
+@pytest.mark.parametrize("think_s", [1, 3])
+@pytest.mark.parametrize("harm", ["fails", "hangs", "idles", "stops", "is redirected", "is blocked"])
+def test_a_few_users_that_are_never_served_again_pass_nothing(harm, think_s, seed):
+    *verdicts, users = judged(Crowd(shopper(harm, think_s=think_s), users=60, seed=seed))
+    assert VALID not in verdicts
+    assert (users.unserved, users.served_again) == (VICTIMS, users.affected - VICTIMS)
+    assert (users.redirected, users.redirected_to) == ((VICTIMS, ("/login",)) if harm == "is redirected" else (0, ()))
+
+
+@seeds
+@pytest.mark.parametrize("flaky", [0.005, 0.05, 0.3])
+@pytest.mark.parametrize("harm", ["", "fails"])
+def test_ordinary_failures_neither_accuse_nor_hide(harm, flaky, seed):
+    _, limit, users = judged(Crowd(shopper(harm, flaky=flaky), seed=seed))
+    assert (users.unserved, limit == VALID) == ((VICTIMS, False) if harm else (0, True))
+
+
+def test_users_that_leave_as_planned_are_not_unserved():
+    *verdicts, users = judged(Crowd(shopper("leaves")))
+    assert (verdicts, users.unserved, users.served_again) == ([VALID, VALID], 0, 20 - VICTIMS)
+
+
+@pytest.mark.parametrize(
+    ("until_s", "expected"), [(13, [VALID, VALID]), (19, [VALID, MISSED]), (28, [UNKNOWN, MISSED])]
+)
+@pytest.mark.parametrize("listens", [False, True])
+def test_the_last_user_sets_the_recovery_time(listens, until_s, expected):
+    script = listener(deaf_until_s=until_s) if listens else shopper("is redirected", until_s=until_s)
+    *verdicts, users = judged(Crowd(script))
+    assert (verdicts, users.served_again) == (expected, 20)
+    assert users.after_s == pytest.approx(until_s - 10, abs=1.5)
+
+
+@pytest.mark.parametrize("beside", ["", "snapshot", "heartbeats", "calls"])
+def test_listeners_need_their_pushes(beside):
+    *verdicts, users = judged(Crowd(listener(beside=beside), users=6), "< 3s")
+    assert (verdicts, users.served_again) == ([VALID, VALID], 6)
+    assert users.after_s == pytest.approx(2.4, abs=0.4)
+    *verdicts, users = judged(Crowd(listener(beside=beside, deaf_until_s=999), users=6))
+    assert (verdicts, users.affected, users.unserved) == ([UNKNOWN, MISSED], 6, VICTIMS)
+
+
+@seeds
+@pytest.mark.parametrize("mean_s", [0.5, 2, 8])
+def test_pushes_at_random_times_leave_nobody_unserved(mean_s, seed):
+    script = listener(gap_s=lambda user: user.crowd.rng.expovariate(1 / mean_s))
+    case = Crowd(script, users=50, seed=seed).case()
+    assert not case.impacts[0].unserved
+    assert max((least_s for least_s, _ in case.impacts[0].user_bounds_s.values()), default=0) < 3
+
+
+@pytest.mark.parametrize("since_s", [10, 30, 999])
+def test_each_fault_has_its_own_users(since_s):
+    crowd = Crowd(shopper("is redirected", since_s=since_s), faults=((10, 12), (30, 32)), end_s=55)
+    _, limit, first, second = judged(crowd)
+    assert (first.unserved, second.unserved) == (VICTIMS * (since_s == 10), VICTIMS * (since_s == 30))
+    assert (first.affected, second.affected, limit == VALID) == (20, 20, since_s == 999)
+
+
+def test_a_rare_request_that_meets_every_fault_was_not_down_in_between():
+    def script(user):
+        for second in itertools.count():
+            yield from user.request(PAGE, fails=user.crowd.is_down)
+            if user.number or second in (0, 11, 21, 31):
+                yield from user.request(ORDER, fails=user.crowd.is_down)
+            yield 0.99
+
+    assert judged(Crowd(script, faults=((10, 12), (20, 22), (30, 32)), end_s=50))[:2] == (VALID, VALID)
+
+
+@seeds
+def test_work_that_is_done_at_any_time_is_no_interruption(seed):
+    def script(user):
+        while user.number > 15 or user.now_s < 10.5 + user.number:
+            yield from user.request(PAGE)
+            yield from user.think(0.5)
+        yield from user.idle()
+
+    assert judged(Crowd(script, seed=seed))[:2] == (VALID, VALID)
+
+
+def test_greetings_do_not_fall_silent():
+    def script(user):
+        yield from user.connect()
+        for second in itertools.count():
+            if second in (0, 2):
+                user.push()
+            yield from user.request(CALL)
+            yield 1
+
+    assert not Crowd(script, users=60, faults=()).case().unplanned_outages
+
+
+def test_a_stall_of_the_generator_misses_no_limit():
+    crowd = Crowd(listener(deaf_until_s=19))
+    crowd.evidence.stalls.record(Stall(crowd.start_s + 12.5, crowd.start_s + 19, 6.5))
+    assert judged(crowd)[1] == UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("script", "tolerance"), [(listener(deaf_until_s=999), f"unrecovered{{{TICK}}}"), (shopper("stops"), "early-end")]
+)
+def test_unserved_users_can_be_tolerated_but_meet_no_limit(script, tolerance):
+    crowd = Crowd(script, users=6)
+    crowd.facts["tolerate"] = [tolerance]
+    verdict, limit, _ = judged(crowd)
+    assert verdict == VALID != limit
+
+
+@pytest.mark.parametrize(("deaf_until_s", "end_s", "what"), [(0, 30, None), (999, 30, Wait.RECOVERY), (999, 55, None)])
+def test_the_load_waits_a_while_for_unserved_users(deaf_until_s, end_s, what):
+    case = Crowd(listener(deaf_until_s=deaf_until_s), users=6, end_s=end_s).case()
+    found = awaited(case.outages.requests, case.faults)
+    assert (found and found.what) == what
