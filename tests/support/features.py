@@ -182,6 +182,10 @@ FEATURES = {
     "thresholds, script metrics": both(
         "load/fleet/recording/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
     ),
+    "examples of lasting failures and exceptions": (
+        "records/examples/test_lasting.py::test_a_server_that_recovers_has_no_example_of_an_exception",
+        "records/examples/test_lasting.py::test_what_a_restart_breaks_has_examples[1]",
+    ),
     "examples of failures": both(
         "records/examples/test_runs.py::test_each_reason_of_each_client_has_examples_and_no_success_has"
     ),

@@ -90,7 +90,7 @@ class Response:
     error: Exception | None = None
     _headers: Any = None
     sent_body = NO_BODY  # that was sent
-    sent_data = b""  # the whole request, unless it was counted as a success at once
+    sent_data = b""  # the whole request
     diverted_to = ""  # the unrelated path that a redirect led to
     is_streamed = _has_events = False
 

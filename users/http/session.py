@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTO
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.expect import check_form
@@ -219,19 +220,19 @@ class FastHttpSession(SessionState):
                     response.elapsed_ns = return_ns - call_ns
                     response.first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
                     response.sent_body = body
+                    response.sent_data = sent
                     if log is not None:
                         note_response(log, before, response, catch_response, stream)
                     if (log is not None or not head.is_plain) and self.departures is not None:
                         self.departures.give_way()  # a plain exchange has too little code to gain from it
-                    pace.returned(return_ns)
+                    pace.returned(return_ns, greenlet := getcurrent())
+                    LATEST_REPLY.keep((greenlet, method, name, call_ns, response))
                     if not catch_response:
                         if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
                             return response
                     elif not context and recording.listeners == recording.locust_alone:
                         response.unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
-                        response.sent_data = sent
                         return response
-                    response.sent_data = sent
                     manner = Manner(recording, name, catch_response, context)
                     return self._tell(manner, (intended_ns, call_ns, return_ns), response)
 
@@ -334,6 +335,9 @@ class FastHttpSession(SessionState):
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         caught: Any = response
+        if recording:
+            kept = None if response.is_streamed else response
+            LATEST_REPLY.keep((getcurrent(), recording.request_type, name, times[1], kept))
         if recording and response.error is None and type(response) is Response and not response.diverted_to:
             if not is_caught:
                 if recording.count(name, *times, response.length, response.first_byte_ns):

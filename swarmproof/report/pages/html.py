@@ -47,6 +47,7 @@ _REMARKS = {
     "problem": "Another problem",
     "exit": "Exit code",
     "leftover": "Left behind",
+    "reply": "Reply",
     "failed": "Failed requests",
     "script": "Error in the script",
 }

@@ -3,6 +3,7 @@
 import uuid
 
 import pytest
+from gevent import getcurrent
 from gevent.pywsgi import WSGIServer
 from locust import constant
 
@@ -10,7 +11,9 @@ from swarmproof import JsonRpcUser
 from swarmproof.load.fleet.recording.exchanges import QuotedCredentials, RawExchange
 from swarmproof.load.fleet.recording.failure_examples import FailureExamples
 from swarmproof.load.recording.failures import ServerError
+from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from tests.load.in_process import in_process
 
 
@@ -48,6 +51,20 @@ def test_a_failed_call_has_its_reply_without_its_password(server, think_s):
         "",
     )
     assert (wrong.reply, list(dict(wrong.ids))) == ('{"seats": 0}', ["id"])
+
+
+@pytest.mark.parametrize("server", ["ws"], indirect=True)
+@pytest.mark.parametrize("think_s", [0, 1])
+def test_an_exception_has_the_result_before_it_without_secrets(server, think_s, monkeypatch):
+    examples = FailureExamples()
+    with in_process(type("Caller", (JsonRpcUser,), {"wait_time": constant(think_s)}), server.url) as (user, _):
+        user.client.call("echo", [1])
+        user.client.call("echo", [{"password": "tulip", "said": "tulip", "t": "k8Zq3vXw71LmPd92", "seats": 0}])
+        reply = LATEST_REPLY.before_exception(getcurrent())
+    monkeypatch.setattr(recorder, "run", True)
+    examples.add_exception(Place(False, "KeyError", "a.py:1", "Caller.book"), "'token'", reply)
+    (record,) = examples.take()
+    assert record["reply"] == '{"password": "***", "said": "***", "t": "***", "seats": 0}'
 
 
 def test_a_refused_handshake_has_its_body_without_its_token():

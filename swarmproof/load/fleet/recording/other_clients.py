@@ -15,9 +15,12 @@ from gevent import GreenletExit, Timeout, get_hub, getcurrent
 from locust import FastHttpUser, User
 from locust.clients import ResponseContextManager
 from locust.contrib.fasthttp import ErrorResponse, FastResponse
+from locust.exception import CatchResponseError
 from locust.runners import MasterRunner
+from locust.stats import StatsError
 from requests import Response
 
+from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.blocked_users import note_activity
 from swarmproof.load.fleet.recording.exchanges import QuotedCredentials
@@ -29,10 +32,12 @@ from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
+from swarmproof.records.examples.folding import FailureTexts
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import (
@@ -89,6 +94,8 @@ class OthersRequests:
         if exception:
             mark_failure_reported(exception)
             failure_examples.add(request_type, name, exception, response, response_time)
+        if (exception or not isinstance(start_time, Recorded)) and not hasattr(response, "status_code"):
+            _keep_reply(request_type, name, response_time, response, exception)
         if isinstance(start_time, Recorded):
             return
         took_ns = _ns(response_time, NS_PER_MS)
@@ -135,6 +142,13 @@ def _count_if_indirect(greenlet: Any) -> None:
         recorder.evidence.load.classes[life.class_name].indirect += 1
 
 
+def _keep_reply(request_type: Any, name: Any, took_ms: Any, response: Any, exception: Any) -> None:
+    """HTTP clients keep their own replies. An object of a script's client may hold a connection, so it is not kept."""
+    data = response if isinstance(response, str | bytes | dict | list) else None
+    call_ns = time.monotonic_ns() - (_ns(took_ms, NS_PER_MS) or 0)
+    LATEST_REPLY.keep((getcurrent(), request_type, name, call_ns, data, None, exception))
+
+
 def _note_cause(operation: str, exception: Any, response: Any) -> None:
     if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
         recorder.evidence.refused[shortage] += 1
@@ -143,7 +157,7 @@ def _note_cause(operation: str, exception: Any, response: Any) -> None:
 
 
 class LoggedRequests:
-    """Records direct calls of `stats.log_request` and `stats.log_error`, and limits the names of all calls.
+    """Records direct calls of `stats.log_request` and `stats.log_error`, and limits the names and texts of all calls.
 
     A failed request is one call of each, in either order, so they are paired when the caller next yields.
     """
@@ -151,9 +165,12 @@ class LoggedRequests:
     def __init__(self, stats: Any) -> None:
         self._requests: list[tuple[str, int | None, int, int, UserLife | None]] = []
         self._errors: Counter[tuple[str, UserLife | None]] = Counter()
-        self._stats, self._quoted = stats, QuotedCredentials()
+        self._stats, self._quoted, self._texts = stats, QuotedCredentials(), FailureTexts()
         self._log_request, self._log_error = intercept_logging(stats, self.log_request, self.log_error)
         recorder.gatherers.add(self)
+
+    def on_test_start(self, **_: Any) -> None:
+        self._texts = FailureTexts()
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
         caller = _recording_caller(sys._getframe(1))
@@ -183,9 +200,8 @@ class LoggedRequests:
         known = len(rows)
         self._log_error(method, row_name, renamed_error(error, name, row_name))
         if len(rows) > known:
-            row = next(reversed(rows.values()))
             with suppress(Exception):  # a script's client may report any object
-                row.error = self._quoted.hidden_in(row_name, row.error)
+                self._fold_newest(rows)
         caller = _recording_caller(sys._getframe(1))
         if caller in {"", "fail_afterwards"}:  # these fire no event
             failure_examples.add(method, name, error)
@@ -197,6 +213,19 @@ class LoggedRequests:
             note_failure(getcurrent(), time.monotonic_ns())
             if life := life_of(getcurrent()):  # the user may stop before the calls are paired
                 life.note_failed_request(f"{method} {row_name}")
+
+    def _fold_newest(self, rows: dict[str, Any]) -> None:
+        """Hide credentials in the newest row of failures, and merge it with one that differs only in ids."""
+        key, row = next(reversed(rows.items()))
+        original, row.error = row.error, self._quoted.hidden_in(row.name, row.error)
+        is_message = isinstance(row.error, CatchResponseError)
+        text = redact(str(row.error)) if is_message else StatsError.parse_error(row.error)
+        if (folded := self._texts.row(f"{row.method} {row.name}", text)) != text:
+            row.error = CatchResponseError(folded) if is_message else folded
+        if row.error is not original:
+            folded_key = StatsError.create_key(row.method, row.name, row.error)
+            if (earlier := rows.setdefault(folded_key, rows.pop(key))) is not row:
+                earlier.occurred()
 
     def parts(self) -> Iterator[None]:
         """Record the pending calls now. The recorder calls this before it flushes."""
@@ -274,5 +303,5 @@ def record_all_requests(environment: Any) -> None:
         environment.events.request.add_listener(_on_master_request)
     else:
         environment.events.request.add_listener(OthersRequests())
-        LoggedRequests(environment.stats)
+        environment.events.test_start.add_listener(LoggedRequests(environment.stats).on_test_start)
         track_stock_clients(environment)

@@ -38,6 +38,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.stream_life import leave_all, never_began
 from swarmproof.records.tracking.user_life import USER_LIFE, count_foreign_request, life_of
 
@@ -152,6 +153,7 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
             raise
         finally:
             _in_flight.pop(greenlet, None)
+            LATEST_REPLY.keep((greenlet, method, name or url, sent.call_ns, None if is_streamed else response))
             self._idle_since_ns = time.monotonic_ns()
             if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
                 is_answered = response is not None and response.status_code
