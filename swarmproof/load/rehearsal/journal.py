@@ -288,7 +288,11 @@ class Journal:
         place = _calling_place()
         took = event.get("response_time")
         took_ms = float(took) if isinstance(took, Real) and not is_push else None
-        diverted_to = diversion_of(event.get("url"), response) if is_http and step.result.owner else ""
+        diverted_to = (
+            diversion_of(event.get("url"), response, is_read=request_type == "GET")
+            if is_http and step.result.owner
+            else ""
+        )
         key = (str(request_type), str(name), raw.status, raw.error, place, diverted_to)
         capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push, diverted_to=diverted_to)
         capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)

@@ -74,7 +74,7 @@ def _fitting(remarks: Sequence[Remark], room: int) -> list[Remark]:
     shown, omitted = list[Remark](), Counter[str]()
     for remark in remarks:
         forms = [remark]
-        if remark.label == "failed":  # a long reply must not displace the line that quotes it
+        if remark.label in ("failed", "reply"):  # a long reply must not displace the line that quotes it
             forms += (remark._replace(text=cut(remark.text, chars)) for chars in (_LIST_CHARS, WIDTH - LABEL_WIDTH))
         if form := next((form for form in forms if len(_remark_lines([*shown, form])) < room), None):
             shown.append(form)

@@ -50,17 +50,6 @@ def _title(example: Example) -> str:
     return f"{title}, after the heal" if example.is_after_heal else title
 
 
-def reply_before_exception(examples: Sequence[Example], places: Sequence[str]) -> str:
-    """Describe the latest reply before an exception, at the first of these places that has one; or return ""."""
-    answered = [one for one in examples if one.is_exception and (one.exchange.status or one.exchange.reply)]
-    latest = {example.operation: example.exchange for example in sorted(answered, key=lambda example: example.at_ns)}
-    for place in filter(latest.__contains__, places):
-        exchange = latest[place]
-        body = cut(exchange.reason, _TITLE_CHARS) or f"with no {'text' if exchange.reply else 'body'}"
-        return f"before the exception in {place}: {exchange.request} got {f'{exchange.status} {body}'.strip()}"
-    return ""
-
-
 def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
     exchange, when = example.exchange, f"{(example.at_ns - start_ns) / NS_PER_S:.1f} s"
     with contextlib.suppress(ValueError, OverflowError, OSError):

@@ -6,7 +6,7 @@ Numbers with many values (ids, times) are folded into `#`; those with few (statu
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from heapq import nlargest
 from typing import Any, Final
 
@@ -45,6 +45,8 @@ class Failure:
     count: int
     #: What the server replied in the examples of this failure.
     replies: tuple[str, ...] = ()
+    #: Of an exception, the request before it with its reply.
+    preceded_by: str = ""
 
 
 def failures_of(load: dict[str, Any], examples: Sequence[Example] = ()) -> list[Failure]:
@@ -62,7 +64,25 @@ def failures_from(
         for one in user_errors
         if one.count is not None
     )
-    return folded([*_with_replies(errors, [error.error for error in interruptible(errors)], examples), *raised])
+    failures = folded([*_with_replies(errors, [error.error for error in interruptible(errors)], examples), *raised])
+    before = replies_before_exceptions(examples)
+    return [
+        replace(failure, preceded_by=before[failure.operation]) if failure.operation in before else failure
+        for failure in failures
+    ]
+
+
+def replies_before_exceptions(examples: Sequence[Example]) -> dict[str, str]:
+    """Describe the latest reply before an exception, by the exception's task and line."""
+    texts = {}
+    for example in interruptible(sorted(examples, key=lambda example: example.at_ns)):
+        exchange = example.exchange
+        if example.is_exception and (exchange.status or exchange.reply):
+            body = cut(exchange.reason, MOST_CHARS // 2) or f"with no {'text' if exchange.reply else 'body'}"
+            texts[example.operation] = _joined(
+                " ", cut(exchange.request, MOST_CHARS // 2), "got", exchange.status, body
+            )
+    return texts
 
 
 def _with_replies(
@@ -169,7 +189,11 @@ def folded(failures: Iterable[Failure]) -> list[Failure]:
 def failure_rows(failures: Sequence[Failure]) -> list[tuple[int, str, str]]:
     """Count, operation and reason for people to read: cut, and a last row for all that are not shown."""
     rows = [
-        (failure.count, failure.operation, with_replies(failure.text, failure.replies))
+        (
+            failure.count,
+            failure.operation,
+            _joined(", after ", with_replies(failure.text, failure.replies), failure.preceded_by),
+        )
         for failure in interruptible(failures[:MOST_ROWS])
     ]
     if others := failures[MOST_ROWS:]:

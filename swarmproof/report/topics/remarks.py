@@ -15,8 +15,13 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import wrong_replies
-from swarmproof.report.topics.examples import reply_before_exception
-from swarmproof.report.topics.failures import cut, failures_by_cause, failures_of, with_replies
+from swarmproof.report.topics.failures import (
+    cut,
+    failures_by_cause,
+    failures_of,
+    replies_before_exceptions,
+    with_replies,
+)
 from swarmproof.report.topics.generator import busy_seconds_text, stalls_text
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
@@ -113,7 +118,11 @@ def _reply_before_exception(contents: Contents) -> str:
     """Failed asserts come first, as in the finding."""
     raised = contents.latency.evidence.raised
     places = sorted(raised, key=lambda place: (not place.is_check, -raised[place].count))
-    return reply_before_exception(contents.failure_examples, [place.title for place in places])
+    before = replies_before_exceptions(contents.failure_examples)
+    return next(
+        (f"before the exception at {place.line}, {before[place.title]}" for place in places if place.title in before),
+        "",
+    )
 
 
 def _are_exceptions_from_faults(contents: Contents) -> bool:

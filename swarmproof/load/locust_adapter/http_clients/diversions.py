@@ -22,7 +22,7 @@ def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
     return "" if first[-1:] == last[-1:] or is_object or is_container else paths[1] or "/"
 
 
-def diversion_of(asked: object, response: Any) -> str:
+def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> str:
     """The same for the `url` and `response` of a `request` event, whether or not the client followed the redirect."""
     try:
         is_unfollowed = 300 <= response.status_code < 400
@@ -35,4 +35,4 @@ def diversion_of(asked: object, response: Any) -> str:
         return ""
     if reached == asked or (not is_unfollowed and reached.startswith(f"{asked}?")):  # parsing is slow
         return ""
-    return diversion(str(asked), reached)
+    return diversion(str(asked), reached, is_read=is_read)
