@@ -6,6 +6,7 @@ The fast path decides only successes. Everything else takes the general path, an
 from collections.abc import Collection
 from typing import Any, Final
 
+from gevent import getcurrent
 from orjson import dumps, loads
 
 from swarmproof.core.redaction.sent.collector import SENT
@@ -23,6 +24,7 @@ from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, SAMPLE, SAMPLED_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
 from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
+from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 
@@ -102,7 +104,8 @@ class JsonCallClient(MethodClient):
             self._end_without_result(name, intended_ns, call, failure, allow_errors, sent=self._sent(method, params))
             return None
         return_ns = call.return_ns
-        pace.returned(return_ns)
+        pace.returned(return_ns, greenlet := getcurrent())
+        LATEST_REPLY.keep((greenlet, self.recording.request_type, name, call.call_ns, reply, params))
         self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, 0, reply)
         self.last_failure = None
         return result

@@ -12,7 +12,7 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import Any, Final
 
-from gevent import getcurrent
+from gevent import get_hub, getcurrent
 from locust import TaskSet, User
 
 from swarmproof.core.units import NS_PER_S
@@ -59,7 +59,9 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     loss_s = second_of_loss(user_instance)
     call = _failed_call(exception, has_loss=loss_s is not None) if user_instance is not None else None
     recorder.evidence.add_raised(place, message, loss_s, last_failure_ns(getcurrent()), call)
-    reply = LATEST_REPLY.before_exception(getcurrent()) if user_instance is not None else None
+    if user_instance is None or getcurrent() is get_hub():  # the event loop handles the replies of all users
+        return
+    reply = LATEST_REPLY.before_exception(getcurrent())
     if reply and not (reply.error and loss_s is None):  # some clients keep only their failures
         failure_examples.add_exception(place, message, reply)
 
