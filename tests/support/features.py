@@ -101,6 +101,9 @@ FEATURES = {
     "Locust's HTTP users, outages, recovery": both(
         "ground_truth/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
     ),
+    "the users' recovery": both(
+        "ground_truth/outages/test_listeners.py::test_the_users_that_get_pushes_again_are_those_in_the_log"
+    ),
     "TLS of Locust's HTTP users": both(
         "load/locust_adapter/connections/test_stock_clients.py::"
         "test_untrusted_misnamed_and_expired_servers_are_refused_as_in_locust[shared]"

@@ -195,6 +195,8 @@ class Availability(Timeline):
         self.waits = sorted(
             {wait for burst in interruptible(stalled) for wait in self._waits(burst) if wait.took_s > stalled_s}
         )
+        if latency.evidence.load.has_service:  # the users' interruptions show which of these pushes were overdue
+            self.waits = [wait for wait in interruptible(self.waits) if not self.may_be_idle(wait)]
         #: No failure or wait began longer before its end.
         self.longest_s = max(map(_took_s, stalled), default=0.0) + HANGS_S
         self._active = list(self.seconds)

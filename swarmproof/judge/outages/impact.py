@@ -8,9 +8,11 @@ import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 from operator import attrgetter
 from typing import Final
 
+from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
@@ -70,6 +72,25 @@ class Outages:
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
         self.beside_faults = list(self._beside_faults())
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
+
+    @cached_property
+    def disruptions(self) -> list[Impact]:
+        """What users must be served again after: the faults, or in a run without any, the outages that ended."""
+        requests = self.requests
+        if self.impacts or not all(outage.has_ended for outage in self.unplanned if outage.was_tried):
+            return self.impacts
+        periods = joined(
+            (int(outage.begin_s * NS_PER_S), int(outage.end_s * NS_PER_S))
+            for outage in self.unplanned
+            if outage.was_tried and not outage.is_cold_start and not requests.expects_overload(outage.name)
+        )
+        causes = (
+            FaultRecord(0, "outage", "", requested_ns=begin_ns, took_effect=True, healed_ns=end_ns)
+            for begin_ns, end_ns in periods
+        )
+        if impacts := windows_of(causes, requests):
+            add_users(impacts, requests)
+        return impacts
 
     def _beside_faults(self) -> Iterator[Incident]:
         impacts, warm_s = self.impacts, self.requests.warm_s

@@ -106,7 +106,11 @@ class Requests:
 
     def expects_outages(self, name: str) -> bool:
         """Whether the user tolerates outages of this name that end."""
-        return self._tolerates("outages", name) or self._tolerates("overload", name)
+        return self._tolerates("outages", name) or self.expects_overload(name)
+
+    def expects_overload(self, name: str) -> bool:
+        """Whether the load is meant to be too much for this name."""
+        return self._tolerates("overload", name)
 
     def expects_no_recovery(self, name: str) -> bool:
         """Whether the user tolerates that this name does not come back."""

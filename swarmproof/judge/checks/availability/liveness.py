@@ -82,7 +82,8 @@ def assess(case: Case) -> Assessment:
         result = _with_dependence(case, _assess_faults(case, case.impacts))
     elif unplanned and case.latency is not None:
         examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
-        result = Assessment(NAME, [Finding.of(NAME, VALID, outages_module.summary(unplanned))], examined=examined)
+        finding = Finding.of(NAME, VALID, outages_module.summary(unplanned))
+        result = Assessment(NAME, [finding], examined=examined, observations=tuple(unserved_users(case)))
     else:
         return Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
     after_s, _, at_least_s = outages_module.recovery_of(case)

@@ -358,7 +358,9 @@ def recovery_of(case: Case) -> Recovery:
     if not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
     least_s = max([0.0, *(impact.recovery_at_least_s for impact in impacts), *(one.at_least_s for one in outages)])
-    if unserved := next(filter(None, map(never_served, impacts)), ""):
+    of_users = [bounds_s for impact in case.outages.disruptions for bounds_s in impact.user_bounds_s.values()]
+    least_s = max([least_s, *(user_s for user_s, _ in of_users)])
+    if unserved := next(filter(None, map(never_served, case.outages.disruptions)), ""):
         return Recovery(None, f": {unserved}", least_s)
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
@@ -366,13 +368,12 @@ def recovery_of(case: Case) -> Recovery:
     # If nobody asked during a fault, the first response after it still bounds the recovery.
     bounds_s = (impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s for impact in impacts)
     planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
-    planned_s = max([planned_s, *(user_s for impact in impacts for _, user_s in impact.user_bounds_s.values())])
-    most_s = max([planned_s, *(one.length_s for one in outages)])
+    most_s = max([planned_s, *(one.length_s for one in outages), *(user_s for _, user_s in of_users)])
     if most_s == math.inf:
         return Recovery(None, " was not measured", least_s)
-    if not impacts and not outages:
+    if not (impacts or outages or of_users):
         return Recovery(0.0, " (no fault, and no outage was found; one under a second can go unnoticed)", 0.0)
-    remarks = ["an unplanned outage"] * (most_s > planned_s)
+    remarks = ["an unplanned outage"] * any(one.length_s > planned_s for one in outages)
     remarks += [f"at most; at least {least_s:.2f} s"] * (most_s - least_s > PRECISE_S)
     return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
 

@@ -1,4 +1,4 @@
-"""Users that were not served again after a fault, although the requests of others show a recovery.
+"""Users that were not served again after a fault or outage, although the requests of others show a recovery.
 
 The server may be right to refuse them, or their script may have to log in or subscribe again. So the run is unknown.
 """
@@ -17,7 +17,7 @@ from swarmproof.records.service.interruptions import InterruptionEnd, Interrupti
 def unserved_users(case: Case) -> Iterator[Observation]:
     """Yield one for each route whose name has no such finding yet, those with the most users first."""
     requests = case.outages.requests
-    for impact in case.impacts:
+    for impact in case.outages.disruptions:
         for users in sorted(impact.unserved, key=lambda users: (bool(users.served_s), -users.users)):
             name = users.example.name
             if (outage := impact.outages.get(name)) and outage.state in (State.FAILS, State.OPEN):
@@ -53,9 +53,10 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
             step = cause.omission.value.text
         elif requests.end_s < impact.deadline_s and impact.healed_s < requests.end_s:
             step = f"let the load outlast the recovery deadline, or {step}"
+    cause_name = "fault" if case.impacts else "outage"
     who = "they" if users.users == impact.users.unserved else f"{users.users} of them"
     return Message(
-        f"{never_served(impact)} after the fault: {'it' if impact.users.unserved == 1 else who} {symptom}", step
+        f"{never_served(impact)} after the {cause_name}: {'it' if impact.users.unserved == 1 else who} {symptom}", step
     )
 
 

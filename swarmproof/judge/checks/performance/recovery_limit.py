@@ -20,7 +20,7 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
         return Result.unknown(limit, omission, at_most_s)
     if at_least_s is not None and limit.holds(at_least_s) != holds:
         took = f"at least {at_least_s:.2f}" if at_most_s is None else f"between {at_least_s:.2f} and {at_most_s:.2f}"
-        unserved = next(map(Message, filter(None, map(never_served, case.impacts))), None)
+        unserved = next(map(Message, filter(None, map(never_served, case.outages.disruptions))), None)
         why_inexact = unserved or stall_in_recovery(case) or Message("no request shows more")
         return Result.unknown(limit, why_inexact.with_prefix(f"it took {took} s, and "), at_most_s)
     text = (limit.left if at_most_s is None else limit.show(at_most_s)) + remark

@@ -128,7 +128,7 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
     for fate in fates:
         if fate.denied_s:
             by_name[fate.row.name].append(fate)
-    measured_s = impact.recovery_s or 0.0
+    measured_s = (impact.recovery_s or 0.0) if impact.outages else impact.healed_s - impact.begin_s
     for name, denied in by_name.items():
         until_s = max(fate.denied_s for fate in denied)
         if until_s > impact.healed_s + RELAPSE_S and (cause := impact.script_cause(requests.latency, name)):
@@ -137,7 +137,11 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
             until_s = outage.script_cause.since_s
         least_s = max(_took_s(impact, fate.row, min(fate.denied_s, until_s)) for fate in denied)
         # A user that last failed within the outage of the names only slept from then on.
-        beyond = (fate for fate in denied if _took_s(impact, fate.row, fate.denied_s) > measured_s)
+        beyond = (
+            fate
+            for fate in denied
+            if fate.row.kind is InterruptionKind.PUSH or _took_s(impact, fate.row, fate.denied_s) > measured_s
+        )
         most_s = max((_took_s(impact, fate.row, fate.served_s or fate.denied_s) for fate in beyond), default=0.0)
         impact.user_bounds_s[name] = least_s, max(least_s, most_s)
         _add_gap_in_pushes(impact, name, denied)

@@ -3,13 +3,15 @@
 import heapq
 import itertools
 
+from swarmproof.records.measurements.histogram import NO_TIMES
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.service.class_service import ProcessService
 from swarmproof.records.service.interruptions import InterruptionEnd
+from swarmproof.records.service.task_times import TaskEnd, TaskEnds
 from swarmproof.records.service.user_service import UserService
 from tests.judge.outages.test_reconnects import DIAL, TICK, Session
 
-CLASS = "Shopper"
+CLASS, TASK = "Shopper", "Shopper.shop"
 LISTEN = "rpc listen"
 
 
@@ -68,6 +70,8 @@ class User:
     def idle(self):
         while True:
             self.service.note_empty_task(self.now_ns)
+            self.crowd.account.task_ends[TASK][TaskEnd.SENT_NOTHING] += 1
+            self.crowd.tasks.append([TASK, self.now_ns // 10**9, TaskEnds(sent_nothing=1), NO_TIMES])
             yield from self.think(1)
 
     def leave(self, ending=InterruptionEnd.STOPPED):
@@ -85,6 +89,7 @@ class Crowd(Session):
         self.workers, self.account = [ProcessService(), ProcessService()], self.evidence.load.classes[CLASS]
         #: The users of which a request has failed.
         self.harmed = set()
+        self.tasks = []
         self.users = [User(self, number) for number in range(users)]
         scripts = [self._reports(), *map(script, self.users)]
         order = itertools.count()
@@ -104,6 +109,11 @@ class Crowd(Session):
     @property
     def is_down(self):
         return any(begin_s <= self.now_s < end_s for begin_s, end_s in self.periods)
+
+    def case(self, **limits):
+        case = super().case(**limits)
+        case.latency.tasks.add(self.tasks)
+        return case
 
     def _reports(self):
         while True:

@@ -6,6 +6,7 @@ import pytest
 
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.kinds import UNSERVED_USERS
 from swarmproof.judge.outages.ending import Wait, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
@@ -193,3 +194,34 @@ def test_the_load_waits_a_while_for_unserved_users(deaf_until_s, end_s, what):
     case = Crowd(listener(deaf_until_s=deaf_until_s), users=6, end_s=end_s).case()
     found = awaited(case.outages.requests, case.faults)
     assert (found and found.what) == what
+
+
+@pytest.mark.parametrize("harm", ["", "is redirected", "idles"])
+def test_users_must_also_be_served_after_an_outage_without_a_fault(harm):
+    crowd = Crowd(shopper(harm))
+    crowd.faults = []
+    case = crowd.case(recovery="< 4s")
+    is_found = UNSERVED_USERS in {found.kind for found in liveness.assess(case).observations}
+    assert (is_found, thresholds.check(case).verdict == VALID) == (bool(harm), not harm)
+
+
+def test_a_rare_push_beside_calls_does_not_prolong_the_recovery():
+    def script(user):
+        yield from user.connect()
+        for second in itertools.count():
+            if second in (0, 26, 38):
+                user.push()
+            yield from user.request(CALL, fails=user.crowd.is_down)
+            yield 1
+
+    assert judged(Crowd(script))[:2] == (VALID, VALID)
+
+
+def test_one_time_work_does_not_fall_silent():
+    def script(user):
+        while user.number or user.now_s < 8:
+            yield from user.request(PAGE if user.number else ORDER)
+            yield 0.1
+        yield from user.idle()
+
+    assert not Crowd(script, users=2, faults=()).case().unplanned_outages
