@@ -96,6 +96,7 @@ def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> T
     The times are compared by identity, because a coarse clock can give two requests the same value.
     """
     if lane.has_failed:
+        lane.has_failed = False
         return TaskEnd.FAILED
     if service.served_ns is not served_ns:
         return TaskEnd.COMPLETED

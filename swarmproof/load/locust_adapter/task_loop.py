@@ -95,13 +95,14 @@ class TaskLoop(DefaultTaskSet):
         function: Any = None  # the last plain task, whose count is `runs`
         runs = _UNRECORDED.task_runs[""]
         lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
+        lane.has_failed = False
         while True:
             if task is not function and type(task) is FunctionType and life.tasks:
                 function, runs = task, life.task_runs[task.__qualname__]
             if task is function and runs.untimed:  # as in `count_tasks`, without its call
                 life.tasks += 1
                 runs.untimed -= 1
-                lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
+                served_ns, tried_ns = service.served_ns, service.tried_ns
                 try:
                     if (result := task(user)) is not None:
                         note_result(life, result)

@@ -11,8 +11,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram
 from swarmproof.records.service.task_times import TaskEnd
 
-#: So many runs after each report are all timed, and ever fewer of the later ones. Timing each would add a
-#: tenth to the cost of a short task.
+#: About so many runs are timed between two reports. Timing each would add a tenth to the cost of a short task.
 _TIMED_RUNS: Final = 64
 
 
@@ -40,11 +39,13 @@ class TaskRuns:
     loop may increment `completed` instead of calling `end`.
     """
 
-    __slots__ = ("_begun", "_seconds", "completed", "untimed")
+    __slots__ = ("_begun", "_begun_before", "_seconds", "_weighed", "completed", "untimed")
 
     def __init__(self) -> None:
         self.untimed = self.completed = 0
         self._begun = 0  # includes `untimed`
+        #: The runs before the latest report, and those of `_begun` that a timed one represents.
+        self._begun_before = self._weighed = 0
         self._seconds: dict[int, TaskSecond] = {}
 
     def begin(self) -> int:
@@ -52,9 +53,10 @@ class TaskRuns:
         if self.untimed:
             self.untimed -= 1
             return 0
-        self.untimed = self._begun // _TIMED_RUNS
+        weight, self._weighed = self._begun + 1 - self._weighed, self._begun + 1
+        self.untimed = max(self._begun, self._begun_before) // _TIMED_RUNS
         self._begun += self.untimed + 1
-        return self.untimed + 1
+        return weight
 
     def end(self, end: TaskEnd, began_ns: int = 0, weight: int = 0) -> None:
         now_ns = monotonic_ns()
@@ -67,9 +69,9 @@ class TaskRuns:
         """Return how many runs have begun since the last call, and those that have ended."""
         if self.completed:
             self._second_at(monotonic_ns())
-        taken = self._begun - self.untimed, self._seconds
-        self._begun, self.untimed, self._seconds = 0, 0, {}
-        return taken
+        self._begun_before, seconds, self._seconds = self._begun - self.untimed, self._seconds, {}
+        self._begun = self.untimed = self._weighed = 0
+        return self._begun_before, seconds
 
     def _second_at(self, now_ns: int) -> TaskSecond:
         """Return the current second, after moving `completed` into it."""

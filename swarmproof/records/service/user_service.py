@@ -107,11 +107,16 @@ class UserService:
     def is_disconnected(self) -> bool:
         return _CONNECTION in self._open
 
+    @property
+    def _has_history(self) -> bool:
+        """Whether it has been served regularly, by any routes."""
+        return self._gaps >= HISTORY - 1
+
     # -- requests --------------------------------------------------------------------------------------------------
 
     def note_reply(self, name: str, call_ns: int, return_ns: int) -> None:
-        """A request has succeeded."""
-        if return_ns - call_ns < LONG_NS and name in self.working:
+        """A request has succeeded. A `catch_response` block reports it only after all that happened within."""
+        if return_ns - call_ns < LONG_NS and name in self.working and return_ns >= self.served_ns:
             self.served_ns = return_ns
             return
         if self._closed_ns:
@@ -130,8 +135,8 @@ class UserService:
         destination, self._destination = self._destination, ""
         if destination or replies.destination != "":
             self._follow(name, replies, destination, call_ns, return_ns)
-        self.served_ns = return_ns
-        if replies.ordinary >= HISTORY and not destination:
+        self.served_ns = max(return_ns, self.served_ns)
+        if replies.ordinary >= HISTORY and not destination and return_ns >= self.tried_ns:
             self._trust(name)
 
     def note_redirect(self, name: str, path: str) -> str:
@@ -163,7 +168,7 @@ class UserService:
     def note_activity(self, at_ns: int) -> None:
         if not self._closed_ns:
             self._wake(at_ns)
-            self.tried_ns = at_ns
+            self.tried_ns = max(at_ns, self.tried_ns)
 
     def note_empty_task(self, at_ns: int) -> None:
         if not self.empty_tasks:
@@ -206,12 +211,16 @@ class UserService:
         usual_ns = max(self._shared.usual_ns[route], replies.slow_ns)
         if (overdue_ns := call_ns + overdue_after_ns(usual_ns)) >= until_ns:
             return False
-        row = self._extend((_WAIT, route), name, call_ns, overdue_ns, replies.ordinary >= HISTORY)
+        was_regular = replies.ordinary >= HISTORY or (self._has_history and not replies.slow_ns)
+        row = self._extend((_WAIT, route), name, call_ns, overdue_ns, was_regular)
         row.last_s, row.usual_s = until_ns / NS_PER_S, usual_ns / NS_PER_S
         return True
 
     def _fail(self, key: _Key, name: str, call_ns: int, return_ns: int, was_regular: bool) -> None:
         if not self._closed_ns:
+            rhythm = self._rhythms.get(key[1])
+            if rhythm is not None and rhythm.last_ns > return_ns:  # a stream fails with the times of its head
+                call_ns = return_ns = rhythm.last_ns
             self.note_activity(return_ns)
             self._extend(key, name, call_ns, return_ns, was_regular).failures += 1
             if was_regular:
@@ -219,11 +228,12 @@ class UserService:
 
     def _resume(self, route: str, at_ns: int) -> None:
         self._count_unserved(at_ns)
-        for row in self._open.values():
-            if row.resumed_s is None and row.kind is not _PUSH:
-                row.resumed_s = max(at_ns / NS_PER_S, row.last_s)
-        for key in ((_FAILURE, route), (_WAIT, route), _CONNECTION):
-            self._end(key, at_ns)
+        at_s, ended = at_ns / NS_PER_S, ((_FAILURE, route), (_WAIT, route), _CONNECTION)
+        for key, row in list(self._open.items()):
+            if row.kind is not _PUSH and row.last_s <= at_s:
+                row.resumed_s = row.resumed_s or at_s
+                if key in ended:
+                    self._end(key, at_ns)
 
     def _follow(self, name: str, replies: _Replies, destination: str, call_ns: int, return_ns: int) -> None:
         """Compare where a request has led with where the previous one did."""
@@ -259,10 +269,11 @@ class UserService:
             self._wake(at_ns)
             self._name = name
             self._note_gap(route, rhythm, at_ns)
-            if rhythm.stream is None:  # the head of its response has ended them
-                self._end((_FAILURE, route), at_ns)
-                self._end(_CONNECTION, at_ns)
-        self.served_ns = rhythm.last_ns = at_ns
+            self._end((_FAILURE, route), at_ns)
+            self._end(_CONNECTION, at_ns)
+        rhythm.last_ns = at_ns
+        if at_ns >= self.served_ns:  # noqa: PLR1730 - quicker than `max`
+            self.served_ns = at_ns
         rhythm.paused_ns = rhythm.excused_ns = 0
 
     def listen(self, at_ns: int, topic: str | None = None) -> None:
@@ -395,7 +406,7 @@ class UserService:
 
     def _note_final_silence(self) -> None:
         overdue_ns = self.served_ns + overdue_after_ns(self._gap_ns)
-        if self._gaps < HISTORY - 1 or overdue_ns >= self._closed_ns or self.has_one_route:
+        if not self._has_history or overdue_ns >= self._closed_ns or self.has_one_route:
             return
         is_explained = any(row.leaves_unserved for row in self.open_interruptions(self._closed_ns))
         if not is_explained and self._activity() is not Activity.ASLEEP:
