@@ -1,7 +1,6 @@
 """The commands for a running server, in a folder with an awkward name and with output in a legacy code page."""
 
 import json
-import os
 import re
 import subprocess
 import urllib.request
@@ -10,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.platforms.project import ENDLESS, IS_WINDOWS, RUN, Project, free_port
+from tests.platforms.project import CAP_S, ENDLESS, IS_WINDOWS, RUN, Project, free_port
 
 pytestmark = pytest.mark.extended
 
@@ -62,6 +61,13 @@ def test_a_healthy_run_is_valid_and_can_be_read_again(project: Project) -> None:
     assert project.start("report", "runs/2*" if IS_WINDOWS else "runs/latest", "--details").wait() == 0
     assert "注文" in report.read_text("utf-8")
     assert project.start("compare", str(project.runs[0]), "runs/latest", "--html", "both.html").wait() == 0
+
+
+def test_an_exception_in_a_library_is_traced_to_the_script(project: Project) -> None:
+    script = "import json, locust\nclass Broken(locust.User):\n    tasks = [lambda user: json.loads('')]"
+    (project.folder / "broken.py").write_text(script)
+    assert project.start("run", "broken.py", "--iterations", "3").popen.wait(CAP_S) != 0
+    assert "broken.py:3" in str(project.read("verdict.json"))
 
 
 def test_local_workers_find_the_lost_orders(project: Project) -> None:
@@ -135,8 +141,8 @@ def test_a_killed_load_process_fails_the_run(project: Project, workers: int) -> 
     program = project.start(*ENDLESS, "--workers", str(workers))
     project.after_orders(program)
     program.wait_until(lambda: "in process" in program.output, "the script's output")
-    pid = int(re.findall(r"in process (\d+)", program.output)[0])
-    os.kill(pid, 9) if not IS_WINDOWS else subprocess.run(["taskkill", "/f", "/pid", str(pid)], check=True)
+    pid = re.findall(r"in process (\d+)", program.output)[0]
+    subprocess.run([*(["taskkill", "/f", "/pid"] if IS_WINDOWS else ["kill", "-9"]), pid], check=True)
     if workers:
         project.after_orders(program)
         program.interrupt()

@@ -3,8 +3,10 @@
 import glob
 import io
 import os
+import site
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import lru_cache
 from pathlib import Path
 
 from swarmproof.core.portable import system
@@ -26,6 +28,17 @@ def relative_path(path: str | Path, start: str | Path = os.curdir) -> str:
         return with_slashes(os.path.relpath(path, start))
     except ValueError:
         return with_slashes(os.path.abspath(path))
+
+
+def in_folders(folders: Iterable[str | Path]) -> Callable[[str], bool]:
+    """Return a quick test of whether a source file is below one of the folders. Windows ignores case."""
+    prefixes = tuple(os.path.normcase(os.path.join(folder, "")) for folder in folders)
+    return lru_cache(lambda file: os.path.normcase(file).startswith(prefixes))
+
+
+def site_folders() -> list[str]:
+    """As `site.getsitepackages`. On Windows that also lists the environment itself, which may hold the user's files."""
+    return [folder for folder in site.getsitepackages() if folder not in site.PREFIXES]
 
 
 def with_patterns_expanded(paths: list[Path]) -> list[Path]:

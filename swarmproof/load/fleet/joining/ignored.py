@@ -9,6 +9,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.portable.text import with_slashes
+
 _GIT_WITHIN_S: Final = 30
 
 
@@ -71,7 +73,7 @@ def _by_rules(top: Path, paths: set[Path]) -> set[Path]:
             return True
         end = "/" if path.is_dir() else ""
         for folder, rule in rules_in(path.parent):
-            name = str(path).removeprefix(os.path.join(folder, "")) + end
+            name = with_slashes(str(path).removeprefix(os.path.join(folder, ""))) + end
             # For pathspec, a rule about a folder also applies to its contents. For Git, an exception does not.
             if rule.match_file(name) and (rule.include or end or not rule.match_file(f"{os.path.dirname(name)}/")):
                 return bool(rule.include)

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.core.portable.text import with_slashes
 from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.recording.raised_calls import unreported_failure
 from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
@@ -176,7 +177,7 @@ def _package(frame: FrameType) -> str:
 def _by_script(greenlet: Any) -> bool:
     """Whether the script started this greenlet, as in `pool.spawn(self.client.get, url)`."""
     frame = getattr(greenlet, "spawning_stack", None)
-    while frame is not None and "/gevent/" in frame.f_code.co_filename:
+    while frame is not None and "/gevent/" in with_slashes(frame.f_code.co_filename):
         frame = frame.f_back
     return frame is not None and is_users(frame)
 

@@ -11,7 +11,6 @@ import functools
 import inspect
 import linecache
 import os
-import site
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -19,6 +18,7 @@ from numbers import Number
 from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any, Final
 
+from swarmproof.core.portable.text import site_folders
 from swarmproof.load.fleet.recording.script_exceptions import is_users_file
 
 #: The value of an expression that only running it would show.
@@ -60,7 +60,7 @@ def is_within(frame: FrameType, kind: type[ast.stmt]) -> bool:
 
 @functools.cache
 def is_script_file(file: str) -> bool:
-    return is_users_file(file) and not file.startswith(tuple(site.getsitepackages()))
+    return is_users_file(file) and not file.startswith(tuple(site_folders()))
 
 
 def is_script_function(value: Any) -> bool:

@@ -10,6 +10,8 @@ from importlib import resources
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.portable.text import site_folders
+
 SCENARIOS_PACKAGE: Final = "swarmproof.locustfiles"
 #: More than a run could send.
 _MAX_OPENED: Final = 20_000
@@ -21,7 +23,7 @@ FEED_FILES: Final[set[str]] = set()
 def _installed_folders() -> tuple[Path, ...]:
     package = Path(__file__).parents[3]
     libraries = (sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib"))
-    folders = (*map(Path, (*libraries, *site.getsitepackages(), site.getusersitepackages())), package)
+    folders = (*map(Path, (*libraries, *site_folders(), site.getusersitepackages())), package)
     # In a checkout, some parts of the package are links.
     return tuple({one.resolve() for one in (*folders, *filter(Path.is_symlink, package.iterdir()))})
 
