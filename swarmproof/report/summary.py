@@ -1,7 +1,7 @@
 """A run's answers as people read them. The console, the reports, the live page and `RunResult` all show this.
 
 verdict INVALID   orders: 22 of 145 acknowledged writes were lost when db was killed
-clients   3 of 148 requests failed, none was wrong; p99 64 ms before the fault, 5.2 s during it
+clients   3 of 148 requests failed, none was wrong; POST /orders: 12% failed during the fault
 lost      22 of 145, all acknowledged in the 0.8 s before the kill
 recovery  every request worked again after 5.4 s
 limits    none set

@@ -33,6 +33,10 @@ FEATURES = {
         "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[healthy-0]",
         "ground_truth/stalls/test_runs.py::test_pauses_change_no_verdict[lossy-0]",
     ),
+    "what got worse": (
+        "ground_truth/changes/test_runs.py::test_the_figures_are_those_of_the_log[healthy]",
+        "ground_truth/changes/test_runs.py::test_the_figures_are_those_of_the_log[harmed]",
+    ),
     "limits on listeners' requests": (
         "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-0-/fine]",
         "ground_truth/counts/test_listeners.py::test_a_named_limit_counts_those_of_every_process[run-1-/broken]",

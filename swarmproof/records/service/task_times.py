@@ -4,12 +4,13 @@ A delta has them under "tasks", as rows of [name, second, the count of each `Tas
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from typing import Any, NamedTuple
 
 from swarmproof.records.measurements.histogram import NO_TIMES, Histogram, HistogramSum, checked
 from swarmproof.records.measurements.latency_pages import Pages, outcomes_of
+from swarmproof.records.measurements.quick_failures import QuickFailures
 
 
 class TaskEnd(IntEnum):
@@ -34,13 +35,16 @@ class TaskTimes:
     def __init__(self) -> None:
         self._names: set[str] = set()
         self._pages = Pages()
+        self._quick_failures = QuickFailures()
 
     def add(self, rows: Iterable[Sequence[Any]], shift_s: int = 0) -> None:
         """Add the rows of a delta. Errors: ValueError, TypeError."""
         for name, second, ends, durations in rows:
             self._names.add(str(name))
             counts = tuple(TaskEnds._make(map(int, ends)))
-            self._pages.add(str(name), int(second) + shift_s, (counts, checked(durations), NO_TIMES))
+            row = counts, checked(durations), NO_TIMES
+            self._pages.add(str(name), int(second) + shift_s, row)
+            self._quick_failures.add(str(name), row)
 
     def names(self) -> list[str]:
         return sorted(self._names)
@@ -53,6 +57,16 @@ class TaskTimes:
         """Return those of the completed and failed tasks. At high rates they are a weighted sample."""
         seconds = self._pages.by_second([name], start_s, end_s)
         return HistogramSum(row[1] for _, rows in seconds for row in rows).histogram()
+
+    def waited(self, name: str, start_s: int | None = None, end_s: int | None = None) -> Histogram:
+        """Return the `durations` without those of quick failures, as `LatencyStore.waited` does."""
+        rows = (row for _, rows in self._pages.by_second([name], start_s, end_s) for row in rows)
+        times = (self._quick_failures.removed_from(name, row) if row[0][TaskEnd.FAILED] else row[1] for row in rows)
+        return HistogramSum(times).histogram()
+
+    def ends_by_second(self, name: str) -> Iterator[tuple[int, TaskEnds]]:
+        for at_s, rows in self._pages.by_second([name], None, None):
+            yield at_s, TaskEnds(*outcomes_of(row[0] for row in rows))
 
 
 def summed_tasks(parts: Iterable[tuple[Iterable[Sequence[Any]], int]]) -> list[list[Any]]:

@@ -6,7 +6,8 @@ from typing import Final, NamedTuple
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
 from swarmproof.report.changes.detection import Change, Measure
-from swarmproof.report.changes.table import ChangeTable, Figures, Kind, Row
+from swarmproof.report.changes.subjects import Kind
+from swarmproof.report.changes.table import ChangeTable, Figures, Row
 from swarmproof.report.comparison.variation import least_samples
 from swarmproof.report.numbers import count, roughly
 
@@ -85,7 +86,13 @@ def _line(row: Row, groups: list[_Group]) -> Line:
 
 def _summary(row: Row) -> str:
     if row.changes:
-        return _change_text(row, row.changes[0]) + (" after" if row.changes[0].phase == AFTER else "")
+        shown = [change for change in row.changes if change.is_major] or row.changes[:1]
+        during, after = (
+            next((_change_text(row, change) for change in shown if change.phase == phase), "")
+            for phase in (DURING, AFTER)
+        )
+        after = "also" if after == during else after
+        return ", ".join(filter(None, [during, after and f"{after} after"]))
     if DURING not in row.phases:
         return ""
     if row.final_p50_us:
@@ -103,7 +110,10 @@ def _change_text(row: Row, change: Change) -> str:
     figures, is_interval = row.phases[change.phase], row.kind is Kind.INTERVALS
     match change.measure:
         case Measure.FAILURES:
-            return f"{share_text(figures.error_ratio)} {'failed' if figures.failed else 'unknown'}"
+            amount = share_text(figures.error_ratio) if change.is_major else count(figures.errors)
+            return f"{amount} {'failed' if figures.failed else 'unknown'}"
+        case Measure.REDIRECTS:
+            return f"{count(figures.redirected)} redirected"
         case Measure.MEDIAN:
             return f"{number_text(change.size)}× {'as long' if is_interval else 'slower'}"
         case Measure.WAITS:

@@ -24,6 +24,7 @@ class Measure(StrEnum):
     """What got worse. The values are in `swarmproof report --json`."""
 
     FAILURES = "failures"
+    REDIRECTS = "redirects"
     MEDIAN = "median"
     #: Some requests took far longer than usual, although the median did not show it.
     WAITS = "waits"
@@ -36,7 +37,7 @@ class Change:
 
     measure: Measure
     phase: str
-    #: For sorting: a share for failures and rates, and a factor for times.
+    #: For sorting: a factor for times, and otherwise a share.
     size: float
     #: A minor change is in the table, but no sentence names it.
     is_major: bool
@@ -50,6 +51,16 @@ def more_failures(usual: Counts, later: Sample, phase: str, chance: float) -> Ch
         return None
     rise = max(_least_share(counts) - usual.share, 0.0)
     return Change(Measure.FAILURES, phase, rise, is_certain and counts.failed > 1 and rise > MIN_SHARE)
+
+
+def more_redirects(before: Sample, later: Sample, phase: str, chance: float) -> Change | None:
+    usual, counts = (
+        Counts(max(sum(sample.outcomes) - sample.redirected, 0), sample.redirected) for sample in (before, later)
+    )
+    if chance_of(usual, counts) >= chance:
+        return None
+    rise = max(_least_share(counts) - usual.share, 0.0)
+    return Change(Measure.REDIRECTS, phase, rise, rise > MIN_SHARE)
 
 
 def _least_share(counts: Counts) -> float:

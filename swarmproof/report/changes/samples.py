@@ -39,6 +39,10 @@ class Series(NamedTuple):
     seconds: Mapping[int, Outcomes]
     #: The times from one second to before another.
     times: Callable[[int, int], Histogram]
+    #: The replies that led to another page than the same user's earlier ones.
+    redirected: Mapping[int, int] = {}
+    #: Whether a user that was listening missed these pushes at some time.
+    was_overdue: bool = False
 
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
         found = (self.seconds.get(at_s) for stretch in stretches for at_s in range(*stretch))
@@ -56,6 +60,9 @@ class Sample:
     #: All times; during faults also those of the requests that certainly met one (see `records.measurements.during`).
     times: Sequence[Histogram]
     max_us: int
+    redirected: int
+    #: The requests that were in flight at a heal, and so are not in `inner`.
+    outlasting: int
 
     @property
     def ok_per_s(self) -> float:
@@ -64,7 +71,8 @@ class Sample:
     @property
     def worst_counts(self) -> Counts:
         """The counts with the higher share of failures: requests beside a fault must not dilute it."""
-        return max(self.outcomes.counts, self.inner.counts, key=lambda counts: counts.share)
+        inner = self.inner.counts.plus(Counts(self.outlasting, 0))
+        return max(self.outcomes.counts, inner, key=lambda counts: counts.share)
 
     def worst_times(self, percent: float) -> Histogram:
         return max(self.times, key=lambda times: times.percentile_us(percent))
@@ -102,13 +110,24 @@ class Phases:
     def _sample(self, series: Series, phase: str) -> Sample:
         stretches = inner = self.stretches[phase]
         times: Sequence[Histogram]
+        outlasting = 0
         if phase == DURING:
             times, inner = times_during(series.times, self._periods, *self._whole), self._filled or stretches
+            outlasting = times.certain.total - sum(series.times(*stretch).total for stretch in self._filled)
         elif phase == AFTER:
             times = [times_after(series.times, self._periods, stretches[0][0], self._whole[1])]
         else:
             times = [merge([series.times(*stretch) for stretch in stretches])]
-        return Sample(series.outcomes(stretches), series.outcomes(inner), self.length_s(inner), times, times[0].max_us)
+        redirected = sum(series.redirected.get(at_s, 0) for stretch in stretches for at_s in range(*stretch))
+        return Sample(
+            series.outcomes(stretches),
+            series.outcomes(inner),
+            self.length_s(inner),
+            times,
+            times[0].max_us,
+            redirected,
+            outlasting,
+        )
 
     def final_times(self, series: Series) -> Histogram:
         """Return the times in the second half of what followed the last heal, when caches are warm again."""

@@ -6,7 +6,9 @@ from typing import Final
 from swarmproof.judge.checks.performance.limits import BEFORE, DURING
 from swarmproof.report.changes.cells import number_text, share_text, time_text
 from swarmproof.report.changes.detection import Change, Measure
-from swarmproof.report.changes.table import ChangeTable, Kind, Row
+from swarmproof.report.changes.subjects import Kind
+from swarmproof.report.changes.table import ChangeTable, Row
+from swarmproof.report.numbers import count
 
 _TIMES: Final = (Measure.MEDIAN, Measure.WAITS)
 
@@ -23,11 +25,11 @@ def most_slowed(table: ChangeTable) -> tuple[Row, Change] | None:
     return max(found, key=lambda pair: pair[1].size, default=None)
 
 
-def slowdown_text(row: Row, change: Change) -> str:
+def slowdown_text(row: Row, change: Change, subject: str = "") -> str:
     """Such as `PUT send got 14 times slower`."""
     if change.measure is Measure.MEDIAN:
-        return f"{row.name} got {number_text(change.size)} times slower"
-    return f"{row.name} took up to {time_text(row.phases[change.phase].max_us)}"
+        return f"{subject or row.name} got {number_text(change.size)} times slower"
+    return f"{subject or row.name} took up to {time_text(row.phases[change.phase].max_us)}"
 
 
 def _requests(table: ChangeTable) -> list[Row]:
@@ -37,9 +39,10 @@ def _requests(table: ChangeTable) -> list[Row]:
 def _clauses(table: ChangeTable, fault: str) -> Iterator[str]:
     rows = _requests(table)
     if rows and (change := rows[0].major(*Measure)):
+        change = rows[0].major(Measure.REDIRECTS) or change  # the count of failures before it does not show these
         yield f"{rows[0].name}{' suffered most' if rows[1:] else ''}: {_described(rows[0], change, fault)}"
         if (slowed := most_slowed(table)) and slowed[1] is not change:
-            yield slowdown_text(*slowed)
+            yield slowdown_text(*slowed, subject="it also" if slowed[0] is rows[0] else "")
     else:
         yield from _without_change(rows, fault)
     if row := next((row for row in rows if row.final_p50_us and row.kind is not Kind.INTERVALS), None):
@@ -54,6 +57,8 @@ def _described(row: Row, change: Change, fault: str) -> str:
         case Measure.FAILURES:
             usual = f" ({share_text(before.error_ratio)} before)" if before.errors else ""
             return f"{share_text(later.error_ratio)} {'did not succeed' if later.unknown else 'failed'} {when}{usual}"
+        case Measure.REDIRECTS:
+            return f"{count(later.redirected)} of {count(later.count)} were redirected elsewhere {when}"
         case Measure.MEDIAN:
             factor = number_text(change.size)
             what = f"intervals {factor} times as long" if is_interval else f"{factor} times slower"

@@ -1,21 +1,15 @@
 """The figures and changes of each request and task. The page, Markdown, JSON and the `clients` line all show this."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from enum import StrEnum
-from functools import partial
-from typing import Final
 
 from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
 from swarmproof.judge.outages.baseline import ENOUGH, LUCK, Counts
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
-from swarmproof.records.measurements.bursts import Ending
-from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.changes.detection import (
     FACTOR,
@@ -25,25 +19,11 @@ from swarmproof.report.changes.detection import (
     higher_median,
     long_waits,
     more_failures,
+    more_redirects,
 )
-from swarmproof.report.changes.samples import Outcomes, Phases, Sample, Series
+from swarmproof.report.changes.samples import Phases, Sample, Series
+from swarmproof.report.changes.subjects import Kind, series_of, subjects_of
 from swarmproof.report.numbers import some
-
-#: Failures come first. Changes of the same rank have comparable sizes.
-_RANKS: Final = {Measure.FAILURES: 3, Measure.MEDIAN: 2, Measure.WAITS: 2, Measure.RATE: 1}
-
-
-class Kind(StrEnum):
-    """What a row counts. The values are in `swarmproof report --json`."""
-
-    REQUEST = "request"
-    PUSH = "push"
-    #: Pushes whose times are the intervals between them.
-    INTERVALS = "intervals"
-    #: The requests that are too rare to be compared one by one, together.
-    COMBINED = "combined"
-    TASK = "task"
-    CONNECTION = "connection"
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +39,8 @@ class Figures:
     p50_us: float | None
     p99_us: float | None
     max_us: float | None
+    #: The replies that led to another page than the same user's earlier ones.
+    redirected: int
 
     @classmethod
     def of(cls, sample: Sample) -> "Figures":
@@ -66,7 +48,9 @@ class Figures:
         # Earlier releases stored 0 for an event without a time.
         times_us = sample.percentile_us(50) or None, sample.percentile_us(99) or None, longest_us or None
         share = sample.worst_counts.share
-        return cls(sum(outcomes), outcomes.failed, outcomes.unknown, share, sample.ok_per_s, *times_us)
+        return cls(
+            sum(outcomes), outcomes.failed, outcomes.unknown, share, sample.ok_per_s, *times_us, sample.redirected
+        )
 
     @property
     def errors(self) -> int:
@@ -108,41 +92,15 @@ def change_table(store: LatencyStore, faults: Sequence[FaultRecord]) -> ChangeTa
     if not store.seconds():
         return ChangeTable()
     comparison = _Comparison(store, [fault for fault in faults if fault.took_effect])
-    rows = [comparison.row(*subject) for subject in interruptible(_subjects(store))]
+    rows = [comparison.row(*subject) for subject in interruptible(subjects_of(store))]
     rare = [row.name for row in rows if _is_rare(row)]
     if rare[1:]:
-        combined = comparison.row(some(len(rare), "rare request name"), Kind.COMBINED, _requests(store, rare))
+        combined = comparison.row(some(len(rare), "rare request name"), Kind.COMBINED, series_of(store, rare))
         rows += [combined] if combined.major(*Measure) else []
     rows = [row for row in rows if any(figures.count for figures in row.phases.values())]
     phases = comparison.phases
     lengths_s = {phase: round(phases.length_s(stretches), 3) for phase, stretches in phases.stretches.items()}
     return ChangeTable(lengths_s, tuple(sorted(rows, key=_importance, reverse=True)))
-
-
-def _subjects(store: LatencyStore) -> Iterator[tuple[str, Kind, Series]]:
-    evidence = store.evidence
-    for name in store.operations():
-        if evidence.is_connection_attempt(name):
-            kind = Kind.CONNECTION
-        elif name in evidence.intervals:
-            kind = Kind.INTERVALS
-        else:
-            kind = Kind.PUSH if evidence.role_of(name) is Role.PUSH else Kind.REQUEST
-        yield name, kind, _requests(store, [name])
-
-
-def _requests(store: LatencyStore, names: Sequence[str]) -> Series:
-    parts: dict[int, list[Outcomes]] = defaultdict(list)
-    for name in names:
-        for at_s, _, (ok, failed, unknown, _) in store.counts_by_second(name):
-            parts[at_s].append(Outcomes(ok, failed, unknown))
-        for burst in store.bursts(name) if store.without_response[name] else ():
-            if burst.ending == Ending.NO_RESPONSE:  # no success, whatever the script called it
-                second = parts[int(burst.last_ended_s)]
-                moved = min(int(burst.requests), Outcomes.total(second).ok)  # a worker's seconds are rounded
-                second.append(Outcomes(-moved, 0, moved))
-    seconds = {at_s: Outcomes.total(found) for at_s, found in interruptible(parts.items())}
-    return Series(seconds, lambda first, stop: merge([store.waited(name, first, stop) for name in names]))
 
 
 def _is_rare(row: Row) -> bool:
@@ -151,14 +109,21 @@ def _is_rare(row: Row) -> bool:
     return 0 < min(row.phases[BEFORE].count, row.phases[DURING].count) < ENOUGH
 
 
+def _rank(change: Change) -> int:
+    """What the users did not get comes before what they got late. Changes of one rank have comparable sizes."""
+    if change.measure is Measure.RATE:
+        return 3 if change.is_major and change.phase == AFTER else 1
+    return 2 if change.measure in (Measure.MEDIAN, Measure.WAITS) else 3
+
+
 def _weight(change: Change) -> tuple[bool, int, float]:
-    return change.is_major, _RANKS[change.measure], change.size
+    return change.is_major, _rank(change), change.size
 
 
 def _importance(row: Row) -> tuple[float, ...]:
     """A change that outlasts the faults counts twice."""
     is_major, rank, _ = max(map(_weight, row.changes), default=(False, 0, 0.0))
-    size = sum(change.size for change in row.changes if _RANKS[change.measure] == rank)
+    size = sum(change.size for change in row.changes if _rank(change) == rank)
     later = [figures for phase, figures in row.phases.items() if phase != BEFORE]
     median_us = max(figures.p50_us or figures.max_us or 0 for figures in later)
     is_request = row.kind is Kind.REQUEST and median_us > 0
@@ -182,8 +147,7 @@ class _Comparison:
         figures = {phase: Figures.of(sample) for phase, sample in samples.items()}
         if BEFORE not in samples:
             return Row(name, kind, figures)
-        changes_in = partial(self._changes, kind, series, samples)
-        changes = [change for phase in samples if phase != BEFORE for change in changes_in(phase)]
+        changes = [change for phase in samples if phase != BEFORE for change in self._changes(series, samples, phase)]
         if kind is Kind.CONNECTION:  # what the users lost by it is in the rows of their requests
             changes = [replace(change, is_major=False) for change in changes]
         final = self.phases.final_times(series)
@@ -191,7 +155,7 @@ class _Comparison:
         final_us = final.percentile_us(50) if lasting and lasting.is_major and lasting.size >= STALL_FACTOR else None
         return Row(name, kind, figures, tuple(sorted(changes, key=_weight, reverse=True)), final_us)
 
-    def _changes(self, kind: Kind, series: Series, samples: Mapping[str, Sample], phase: str) -> Iterator[Change]:
+    def _changes(self, series: Series, samples: Mapping[str, Sample], phase: str) -> Iterator[Change]:
         before, later = samples[BEFORE], samples[phase]
         usual, usual_times = before.outcomes.counts, before.times[0]
         if usual.ok and not (usual.failed or self._all_before.failed):
@@ -205,11 +169,11 @@ class _Comparison:
         waits = self._waits(series, usual_times, later, phase, lenient)
         if waits and not (times and times.is_major and later.inner.ok):  # without a success it was down, not slow
             times = replace(waits, size=times.size, is_major=True) if times and times.is_major else waits
-        yield from filter(None, [failures, times])
+        yield from filter(None, [failures, more_redirects(before, later, phase, self._chance), times])
         if has_fallen:
             # Requests that do not resume may have ended as planned, like the logins of a ramp.
             has_resumed = AFTER in samples and samples[AFTER].ok_per_s > max(later.ok_per_s, lowest_per_s / FACTOR)
-            is_major = has_resumed or kind in (Kind.PUSH, Kind.INTERVALS)
+            is_major = has_resumed or series.was_overdue
             yield Change(Measure.RATE, phase, 1 - later.ok_per_s / before.ok_per_s, is_major)
 
     def _waits(self, series: Series, usual: Histogram, later: Sample, phase: str, chance: float) -> Change | None:

@@ -12,6 +12,7 @@ from swarmproof.report.numbers import count
 from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.stored_verdict import UnplannedOutage
 from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
+from swarmproof.report.topics.recovery import users_text
 from swarmproof.report.wording import fault_summary
 
 #: Columns of outages.csv that the table shows: name, heading, unit.
@@ -36,7 +37,10 @@ def faults_section(contents: Contents) -> str:
     """Return the HTML of the section on faults, or "" if the run had none."""
     if not contents.faults:
         return ""
-    faults = [(fault, fault_summary(contents, fault), _healed(contents, fault)) for fault in contents.faults]
+    faults = [
+        (fault, fault_summary(contents, fault), users_text(contents, fault), _healed(contents, fault))
+        for fault in contents.faults
+    ]
     deploys = {one.id: (deploy_lines(contents, one), deploy_timeline(contents, one)) for one in contents.faults}
     tables = {"unrecovered": _unrecovered(contents), "outages": _outages(contents), "spread": _spread(contents)}
     return render("faults.html", faults=faults, deploys=deploys, **tables)

@@ -9,7 +9,7 @@ from swarmproof.judge.verdict import INVALID
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
 from swarmproof.report.pages.outage_section import unplanned_outages
-from swarmproof.report.pages.series import arrivals, fault_bands, leader_ribbon, time_series, zero_of
+from swarmproof.report.pages.series import arrivals, fault_bands, leader_ribbon, served_series, time_series, zero_of
 from swarmproof.report.stored_verdict import StoredVerdict, WriteMark
 from swarmproof.report.topics.deploys import side_by_side_bands
 from swarmproof.report.topics.failures import cut
@@ -45,6 +45,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "stalls": stalls,
         "writes": writes,
         "series": series,
+        "served": served_series(contents),
         "arrivals": arrivals(contents),
         "rate_counts": contents.info.load.rate_counts,
     }

@@ -49,6 +49,28 @@ def time_series(contents: Contents) -> dict[str, dict[str, list[float | None]]]:
     return {name or ALL: Chart(only_supported=True).series(Timeline(store, name), axis, zero_s) for name in names}
 
 
+def served_series(contents: Contents) -> dict[str, list[float]]:
+    """Return the running users that were ``served`` and ``unserved`` at the times ``t``; {} if that is not known.
+
+    A user is served unless it is in an interruption, so think times and long polls leave no gap.
+    """
+    load, zero_s, end_s = contents.latency.evidence.load, zero_of(contents), contents.latency.span().end_s
+    running, unserved = Counter[int](), Counter[int]()
+    for account in (account for name, account in load.classes.items() if load.is_attributed(name)):
+        running += account.running
+        unserved += account.unserved & account.running
+    seconds = range(int(zero_s), int(end_s))  # they are counted at the end of a second
+    if not (running and seconds):
+        return {}
+    step = math.ceil(len(seconds) / MAX_POINTS)
+    worst = [max(seconds[first : first + step], key=unserved.__getitem__) for first in range(0, len(seconds), step)]
+    return {
+        "t": [round(at_s + 1 - zero_s, 3) for at_s in worst],
+        "served": [running[at_s] - unserved[at_s] for at_s in worst],
+        "unserved": [unserved[at_s] for at_s in worst],
+    }
+
+
 def charted_names(store: LatencyStore) -> list[str | None]:
     return [None, *store.operations()] if len(store.operations()) > 1 else [*store.operations()]
 

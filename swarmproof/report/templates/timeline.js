@@ -1,8 +1,8 @@
-// The timeline of the first screen: lanes of events above the request rate and the response time, on one time axis.
-// Lanes have a fixed height in pixels, and the two panels share the rest.
+// The timeline of the first screen: lanes of events above the users, the request rate and the response time.
+// Lanes have a fixed height in pixels, and the panels share the rest.
 "use strict";
 const timeline = document.getElementById("timeline");
-const LANE_PX = 21, TITLE_PX = 28, MARGIN = {l: 72, r: 14, t: 0, b: 22};
+const LANE_PX = 19, TITLE_PX = 25, MARGIN = {l: 72, r: 14, t: 0, b: 22};
 // Refused requests can be far more than the successes, which must stay visible.
 const MOST_TIMES_SUCCESSES = 3;
 // For leaders, and as many for faults.
@@ -197,23 +197,41 @@ function drawTimes(series, domain, heightPx) {
   return {traces, annotations, yaxis: {...yaxis, domain, visible: !isEmpty, fixedrange: true, automargin: false}};
 }
 
+// Each count is drawn until the next, so that no interruption appears before its cause.
+function drawUsers({t, served, unserved}, domain) {
+  const states = [[served, "served", "--blue", 0.25], [unserved, "not served", "--invalid", 0.7]]
+    .filter(([users], i) => i === 0 || users.some(Boolean));
+  const x = [...t, Math.min(t.at(-1) + step, range[1])], most = Math.max(1, ...served.map((users, i) => users + unserved[i]));
+  const traces = states.map(([users, name, colour, alpha]) => ({x, y: [...users, users.at(-1)], name, yaxis: "y4",
+    mode: "lines", stackgroup: "users", line: {width: 0, shape: "hv"}, fillcolor: tint(colour, alpha), hoverinfo: "skip"}));
+  traces.push(tooltips({t: t.map(at => at + step / 2)}, "y4", most,
+    i => `${number(served[i])} of ${number(served[i] + unserved[i])} users served`));
+  return {traces, annotations: [title("Users", states.map(([, name, colour]) => ["■", name, colour]), domain[1])],
+    yaxis: {domain, range: [0, 1.08 * most], tickvals: [0, most], fixedrange: true, automargin: false}};
+}
+
 const stallBands = (y0, y1) => bands(data.stalls, tint("--grey", 0.22), y0, y1);
 
 function drawTimeline() {
   const series = data.series[operation], lanes = lanesOf(series), height = timeline.clientHeight - MARGIN.b;
   const perPixel = (visible[1] - visible[0]) / (timeline.clientWidth - MARGIN.l - MARGIN.r);
   const lanesPx = Math.min(LANE_PX * lanes.length, series ? 0.42 * height : height);
-  const panelPx = (height - lanesPx) / 2 - TITLE_PX;
-  const upper = [(panelPx + TITLE_PX) / height, (2 * panelPx + TITLE_PX) / height], lower = [0, panelPx / height];
-  const panels = series ? [drawTimes(series, lower, panelPx), drawRequests(series, upper)] : [];
+  // From the bottom: times, requests and users.
+  const shares = !series ? [] : data.served.t ? [0.42, 0.33, 0.25] : [0.5, 0.5];
+  const panelsPx = height - lanesPx - shares.length * TITLE_PX;
+  let top = -TITLE_PX;
+  const domains = shares.map(share => [(top += TITLE_PX) / height, (top += share * panelsPx) / height]);
+  const panels = series ? [drawTimes(series, domains[0], shares[0] * panelsPx), drawRequests(series, domains[1])] : [];
+  if (domains[2]) panels.push(drawUsers(data.served, domains[2]));
   const parts = [...panels, ...lanes.map((lane, row) => (lane.bars ? drawBars : drawMarks)(lane, row, perPixel))];
   Plotly.react(timeline, parts.flatMap(part => part.traces), layout({
     width: timeline.clientWidth, height: timeline.clientHeight, margin: {...MARGIN, pad: 4},
     showlegend: false, hovermode: "closest", barmode: "overlay", annotations: parts.flatMap(part => part.annotations),
-    shapes: series ? [upper, lower].flatMap(panel => [...faultBands(...panel), ...stallBands(...panel)]) : [],
+    shapes: domains.flatMap(panel => [...faultBands(...panel), ...stallBands(...panel)]),
     xaxis: {...secondsAxis(), range: [...visible], showgrid: false, automargin: false, tickangle: 0,
       anchor: series ? "y" : "y3"},
     yaxis: {...panels[0]?.yaxis ?? {visible: false}, showline: false}, yaxis2: axis({...panels[1]?.yaxis, showline: false}),
+    yaxis4: axis({...panels[2]?.yaxis ?? {visible: false}, showline: false}),
     yaxis3: axis({domain: [1 - lanesPx / height, 1], range: [lanes.length - 0.5, -0.5], visible: lanes.length > 0,
       tickvals: lanes.map((_, row) => row), ticktext: lanes.map(lane => plain(lane.name)),
       showgrid: false, showline: false, fixedrange: true, automargin: false}),

@@ -13,7 +13,7 @@ from swarmproof.report.changes.sentences import changes_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.topics.load_account import connections_summary
-from swarmproof.report.topics.recovery import injected
+from swarmproof.report.topics.recovery import injected, recovery_time
 
 
 def clients_text(contents: Contents, replies: Value) -> str:
@@ -24,7 +24,16 @@ def clients_text(contents: Contents, replies: Value) -> str:
         parts = [connections, f"{some(refused, 'connection attempt')} failed" if refused else ""]
     else:
         parts = [_requests_text(contents, replies), connections]
-    return "; ".join(filter(None, [*parts, _listeners_text(contents.latency.listeners)]))
+    return "; ".join(filter(None, [*parts, _users_text(contents), _listeners_text(contents.latency.listeners)]))
+
+
+def _users_text(contents: Contents) -> str:
+    """The line `recovery` says what became of them."""
+    by_fault = recovery_time(contents).users
+    users = max(by_fault, key=lambda users: users.affected, default=None)
+    if not (users and users.affected):
+        return ""
+    return f"{'one' if by_fault[1:] else 'the'} fault affected {count(users.affected)} of {some(users.present, 'user')}"
 
 
 def _listeners_text(listeners: LatencyStore) -> str:

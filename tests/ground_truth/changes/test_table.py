@@ -4,6 +4,7 @@ import json
 import random
 import re
 import shlex
+from collections import Counter
 from dataclasses import asdict
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from swarmproof.judge.verdict import Check, Examined, Verdict
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.detection import Measure
 from swarmproof.report.changes.sentences import most_slowed
@@ -55,6 +57,11 @@ def run_of(*series, faults=(FAULT,), **facts) -> Contents:
 def chat(**options) -> Contents:
     logins = steady("POST login", 6.8, until_s=3)
     return run_of(logins, steady("PUT send", 0.41, 5.7), steady("GET sync", 0.3, 0.6, every_s=0.1), **options)
+
+
+def interrupt(contents, kind, name, **fields):
+    row = Interruption("Member", kind, name, InterruptionEnd.OPEN, 1028, 1028, 1044, 1045, **fields)
+    contents.latency.evidence.interruptions.add_ended(row)
 
 
 def majors(contents):
@@ -124,6 +131,28 @@ def test_harmless_faults_do_not_hide_a_harmful_one():
     contents = run_of(steady("GET /", 0.1, 1.4, fault=(35, 39)), faults=[(10, 20), (22, 32), (35, 39)])
     assert majors(contents) == [("GET /", "waits")]
     assert contents.changes.rows[0].phases["after"].max_us == pytest.approx(100_000, rel=0.002)
+
+
+def test_requests_that_outlast_a_pause_count_beside_those_that_failed():
+    healthy = (request for request in steady("GET /", 0.01) if not 15 <= request[1] < 28)
+    met = [("GET /", 16, 11.5, OK)] * 15 + [("GET /", 16, 5, FAILED)] * 5
+    assert run_of(healthy, met).changes.rows[0].phases["during"].error_ratio == 0.25
+
+
+def test_a_new_destination_is_a_change_and_the_usual_one_is_none():
+    contents = run_of(steady("POST /notes", 0.1), steady("POST /orders", 0.1))
+    evidence = contents.latency.evidence
+    for name, page, first in (("POST /notes", "/login", 1028), ("POST /orders", "/thanks", 1000)):
+        evidence.redirects.seconds[name, page] = Counter(dict.fromkeys(range(first, 1044), 4))
+        interrupt(contents, InterruptionKind.REDIRECT, name, destination=page)
+    assert majors(contents) == [("POST /notes", "redirects")]
+    assert "64 of 64" in summary_of(contents).rows[0].text
+
+
+def test_fewer_pushes_are_a_loss_only_if_somebody_missed_them():
+    contents = run_of(*(steady(name, 0.1, until_s=15) for name in ("ws tick", "ws news")))
+    interrupt(contents, InterruptionKind.PUSH, "ws tick")
+    assert majors(contents) == [("ws tick", "rate")]
 
 
 def test_work_that_ends_or_comes_in_waves_has_not_suffered():
