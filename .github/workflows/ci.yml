@@ -56,7 +56,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [extended, stores, containers, field, soak, newest-stores, newest-python]
+        job: [extended, stores, containers, field, windows, soak, newest-stores, newest-python]
     container: *debian
     steps: *steps
 

@@ -3,10 +3,10 @@
 plotly.js (4.8 MB) is embedded from the installed package, so the interactive charts need no network.
 """
 
-import shlex
 from pathlib import Path
 from typing import Any
 
+from swarmproof.core.portable.text import shell_command
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.measurements.latency import SERVICE
@@ -193,8 +193,8 @@ def reproduction(contents: Contents) -> str:
     info = contents.info
     seeded = [] if info.seed is None else ["--seed", str(info.seed)]
     if arguments := info.arguments:
-        return shlex.join(["swarmproof", *arguments, *([] if "--seed" in arguments else seeded)])
+        return shell_command(["swarmproof", *arguments, *([] if "--seed" in arguments else seeded)])
     if arguments := info.load.arguments:
-        return shlex.join(["locust", *arguments])
+        return shell_command(["locust", *arguments])
     name = info.plan if isinstance(info.plan, str) else info.name
-    return shlex.join(["swarmproof", "run", name, *seeded]) if name else ""
+    return shell_command(["swarmproof", "run", name, *seeded]) if name else ""

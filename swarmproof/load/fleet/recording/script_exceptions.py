@@ -15,6 +15,7 @@ from typing import Any, Final
 from gevent import get_hub, getcurrent
 from locust import TaskSet, User
 
+from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.raised_calls import unreported_failure
@@ -34,13 +35,12 @@ from swarmproof.targets.stores.answering import error_listeners
 #: An assert in one of these, called by our clients, is about the codec and not about the server.
 _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
 
-_HOME: Final = Path(__file__).resolve().parents[4]
-_OURS: Final = tuple(f"{_HOME / name}/" for name in ("protocols", "records", "swarmproof", "users"))
-_WORKLOADS: Final = f"{_HOME / 'swarmproof' / 'workloads'}/"
-_NOT_THE_USERS: Final = (
-    *_OURS,
-    *(f"{sysconfig.get_path(name)}/" for name in ("stdlib", "platstdlib", "purelib", "platlib")),
+_HOMES: Final = {Path(__file__).parents[4], Path(__file__).resolve().parents[4]}
+_is_our_file: Final = in_folders(
+    home / name for home in _HOMES for name in ("protocols", "records", "swarmproof", "users")
 )
+_is_workload_file: Final = in_folders(home / "swarmproof" / "workloads" for home in _HOMES)
+_is_library_file: Final = in_folders(map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")))
 
 
 def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = None, **_: Any) -> None:
@@ -92,7 +92,7 @@ def _on_store_error(error: Exception) -> None:
 
 def _is_built_in_task(frames: list[FrameType]) -> bool:
     """Whether a built-in workload raised the exception itself, and not a store or script that it called."""
-    return bool(frames) and frames[-1].f_code.co_filename.startswith(_WORKLOADS) and not any(map(is_users, frames))
+    return bool(frames) and _is_workload_file(frames[-1].f_code.co_filename) and not any(map(is_users, frames))
 
 
 def observe_internal_error(evidence: Evidence, error: BaseException, tb: TracebackType | None) -> None:
@@ -149,7 +149,7 @@ def second_of_loss(user_instance: Any = None) -> int | None:
 
 def is_ours(frame: FrameType) -> bool:
     """Whether the frame runs swarmproof's code."""
-    return frame.f_code.co_filename.startswith(_OURS)
+    return _is_our_file(frame.f_code.co_filename)
 
 
 def is_users(frame: FrameType) -> bool:
@@ -159,7 +159,7 @@ def is_users(frame: FrameType) -> bool:
 
 def is_users_file(name: str) -> bool:
     """The same for the file name of a code object."""
-    return not name.startswith("<") and not name.startswith(_NOT_THE_USERS)
+    return not (name.startswith("<") or _is_our_file(name) or _is_library_file(name))
 
 
 def watch_user_code(environment: Any) -> None:
