@@ -104,7 +104,8 @@ def test_the_web_ui_runs_a_healthy_and_then_a_lossy_test(project: Project) -> No
         project.servers.is_lossy = number == 2
         assert json.loads(request("swarm", b"user_count=2&spawn_rate=2"))["success"]
         project.after_orders(program)
-        assert all(map(request, ("stats/requests", "swarmproof", "swarmproof/live", "swarmproof/standing", "stop")))
+        assert all(map(request, ("stats/requests", "swarmproof", "swarmproof/live", "swarmproof/standing")))
+        assert json.loads(request("stop", b""))["success"]
         program.wait_until(lambda n=number: len(list(project.folder.glob("runs/2*/latency.hlog"))) == n, "the verdict")
     program.interrupt()
     assert program.wait() == 1

@@ -9,6 +9,7 @@ import atexit
 import logging
 import os
 import sys
+import warnings
 from importlib import import_module
 from typing import Any
 
@@ -135,6 +136,7 @@ def _extend_web_ui(extension: Commander) -> None:
 
 
 system.request_precise_timers()
+warnings.filterwarnings("ignore", "libuv only supports millisecond")  # of our short waits, but shown as the script's
 secure_channel()
 admit_workers()
 introduce_workers()
