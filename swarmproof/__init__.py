@@ -87,6 +87,7 @@ if TYPE_CHECKING:
         RequestStats,
         RunResult,
         ServiceStats,
+        UserStats,
     )
     from swarmproof.running.api.runner import run_plan
     from swarmproof.running.plan.errors import PlanError
@@ -162,6 +163,7 @@ __all__ = [
     "ServiceStats",
     "SocketIOUser",
     "StoreUser",
+    "UserStats",
     "WebSocketClientUser",
     "WebSocketEchoUser",
     "WebSocketMessagesUser",
@@ -184,6 +186,7 @@ _HOMES = {
     "Outage": "running.api.result",
     "AffectedUsers": "running.api.result",
     "LoadResult": "running.api.result",
+    "UserStats": "running.api.result",
     "ServiceStats": "running.api.result",
     "Percentiles": "running.api.result",
     "RequestStats": "running.api.result",

@@ -21,7 +21,7 @@ from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.table import Kind, Row
 from swarmproof.report.contents import Contents
-from swarmproof.report.topics.load_account import classes_with_long_think_time
+from swarmproof.report.topics.load_account import classes_with_long_think_time, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
 from swarmproof.report.topics.remarks import was_often_overloaded
 
@@ -42,7 +42,10 @@ def suggestion(contents: Contents, decision: Decision) -> str:
     lacks_processes = info.load.generator_advice and sizing.processes and math.isfinite(sizing.cores)
     if was_often_overloaded(contents) or lacks_processes:
         return f"for reliable response times, {remedy_for_lag(info, sizing)}"
-    return "; ".join([_for_failures(contents), *_unasked(contents, decision)])
+    steps = [_for_failures(contents), *_unasked(contents, decision)]
+    if names := often_cut_tasks(contents):
+        steps.insert(1, f"to let {name_some(names, 2)} finish when the load ends, add or raise --stop-timeout")
+    return "; ".join(steps)
 
 
 def _for_noted(contents: Contents, noted: list[Finding]) -> Iterator[str]:
