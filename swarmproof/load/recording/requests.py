@@ -179,6 +179,9 @@ class Recording:
         if operation and (life := life_of(getcurrent())):
             life.note_failed_request(operation)
             self._note_interruption(operation, now_ns, now_ns)
+        else:  # a user whose calls are refused is not idle
+            fail_task()
+            self.service.note_activity(now_ns)
         if log := OBSERVERS.get(getcurrent()):
             method = self.request_type.upper()
             log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)

@@ -8,10 +8,11 @@ from itertools import pairwise
 
 import pytest
 
+from swarmproof.core.message import TRY
 from swarmproof.judge import kinds as finding_kinds
 from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
-from swarmproof.records.measurements.latency import FAILED
+from swarmproof.records.measurements.latency import CANCELLED, FAILED
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
@@ -257,3 +258,12 @@ def test_a_page_that_was_never_reached_is_noted(name, destination, redirected, u
     with_classes(case, Buyer={"started": users, "requests": {name: [9, 0, 0, 0]}, "start_requests": ["POST /login"]})
     case.latency.evidence.redirects.count(name, destination, 1000, redirected)
     assert kinds(case) == [finding_kinds.UNREACHED_PAGE] * is_noted
+
+
+@pytest.mark.parametrize("failures", [0, 1])
+def test_try_is_not_advised_for_a_request_that_only_waited(failures):
+    load = Session(faults=()).at(CALL, range(25)).at("GET /poll", [0], FAILED, count=failures)
+    for _ in range(3):
+        load.recorder.record("GET /poll", load.ns(1), load.ns(1), load.ns(25), CANCELLED)
+    (ruling,) = observed(load.case())
+    assert (TRY in ruling.next_step, advised(ruling)) == (bool(failures), ["failures{GET /poll}"])

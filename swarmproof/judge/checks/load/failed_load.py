@@ -239,7 +239,9 @@ class FailedLoad:
 
     def _only_waited(self, names: Collection[str]) -> bool:
         """Whether none of these requests ended, as when a long poll outlasts the run."""
-        return all(name in self._unanswered and not any(self._latency.outcomes(name)[:CANCELLED]) for name in names)
+        # A long wait is also counted as an unknown outcome.
+        waits, outcomes = self._unanswered, self._latency.outcomes
+        return all(name in waits and sum(outcomes(name)[:CANCELLED]) <= waits[name][0] for name in names)
 
     def _next_step(self, names: Sequence[str], subjects: Sequence[str], limit: str = "") -> str:
         tolerances = tolerate_options("failures", subjects)
