@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import accumulate
-from typing import Final, NamedTuple
+from itertools import accumulate, chain, starmap
+from typing import Final, NamedTuple, TypeVar
 
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, PHASES, Stretch
 from swarmproof.judge.checks.performance.thresholds import stretches_of
@@ -15,6 +15,10 @@ from swarmproof.records.run.faults import FaultRecord
 
 #: The only phase of a run without faults.
 WHOLE: Final = "whole"
+#: The phases reach at most so far beyond the requests, since a damaged run.json can give the load any length.
+_LONGEST_SILENCE_S: Final = 3600
+
+T = TypeVar("T")
 
 
 class Outcomes(NamedTuple):
@@ -45,8 +49,11 @@ class Series(NamedTuple):
     was_overdue: bool = False
 
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
-        found = (self.seconds.get(at_s) for stretch in stretches for at_s in range(*stretch))
-        return Outcomes.total(filter(None, found))
+        return Outcomes.total(_within(self.seconds, stretches))
+
+
+def _within(by_second: Mapping[int, T], stretches: Iterable[Stretch]) -> Iterable[T]:
+    return filter(None, map(by_second.get, chain.from_iterable(starmap(range, stretches))))
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +95,9 @@ class Phases:
 
     def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord]) -> None:
         self.span = span = store.span()
-        first = min([int(span.begin_s), *store.seconds()[:1]])
-        self._whole = whole = first, max(store.newest_second() or 0, int(span.end_s) - 1) + 1
+        seconds = store.seconds()
+        first = min(seconds[0], max(int(span.begin_s), seconds[0] - _LONGEST_SILENCE_S))
+        self._whole = whole = first, max(seconds[-1] + 1, min(int(span.end_s), seconds[-1] + _LONGEST_SILENCE_S))
         self._periods = periods_of(faults, whole[1])
         found = {phase: stretches_of(faults, phase, whole) for phase in PHASES}
         self.stretches = {phase: stretches for phase, stretches in found.items() if stretches} or {WHOLE: [whole]}
@@ -118,7 +126,7 @@ class Phases:
             times = [times_after(series.times, self._periods, stretches[0][0], self._whole[1])]
         else:
             times = [merge([series.times(*stretch) for stretch in stretches])]
-        redirected = sum(series.redirected.get(at_s, 0) for stretch in stretches for at_s in range(*stretch))
+        redirected = sum(_within(series.redirected, stretches))
         return Sample(
             series.outcomes(stretches),
             series.outcomes(inner),
@@ -140,7 +148,7 @@ class Phases:
         It is 0 for one-time work, and for work that comes in waves. The first half is left out as the users' start.
         """
         ((first, stop),) = self.stretches[BEFORE]
-        counts = [series.seconds.get(at_s, Outcomes()).ok for at_s in range((first + stop) // 2, stop)]
+        counts = [series.seconds[at_s].ok if at_s in series.seconds else 0 for at_s in range((first + stop) // 2, stop)]
         width = max(1, min(int(length_s), len(counts) // 2))
         totals = [0, *accumulate(counts)]
         return min(later - earlier for earlier, later in zip(totals, totals[width:], strict=False)) / width

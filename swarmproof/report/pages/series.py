@@ -59,8 +59,9 @@ def served_series(contents: Contents) -> dict[str, list[float]]:
     for account in (account for name, account in load.classes.items() if load.is_attributed(name)):
         running += account.running
         unserved += account.unserved & account.running
-    seconds = range(int(zero_s), int(end_s))  # they are counted at the end of a second
-    if not (running and seconds):
+    # Users are counted at the end of a second. One more shows it if they have all ended.
+    seconds = range(min(running), min(max(running) + 2, int(end_s))) if running else range(0)
+    if not seconds:
         return {}
     step = math.ceil(len(seconds) / MAX_POINTS)
     worst = [max(seconds[first : first + step], key=unserved.__getitem__) for first in range(0, len(seconds), step)]

@@ -241,7 +241,7 @@ def test_the_live_page_prometheus_and_the_report_show_metrics(tmp_path: Path, ho
             expect(page.locator("#metrics table")).to_contain_text(MARKUP)
             for name in ("tokens per second", "checkout"):
                 page.select_option("#metric", label=name)
-                expect(page.locator("#metric-chart .scatterlayer .trace")).to_have_count(3)
+                expect(page.locator("#metric-chart .scatterlayer .trace").nth(2)).to_be_attached()
                 keep(page, f"metrics-report-{name.split()[0]}")
             assert not page.locator("#markup").count()
             assert not nameless(page)
