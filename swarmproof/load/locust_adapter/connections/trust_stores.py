@@ -72,14 +72,19 @@ def _parse(source: _Source) -> _Bundle | None:
     return None if context.cert_store_stats()["crl"] else _Bundle(context, source.directories)
 
 
-def _file_bundle(path: Any, directories: str | None = None) -> _Bundle | None:
+def file_source(path: Any, directories: str | None = None) -> _Source | None:
+    """Return a key for the present contents of a file, or None if it must be left to Python."""
     with suppress(OSError, TypeError, ValueError):
         status = os.stat(path := os.fspath(path))
         if stat.S_ISREG(status.st_mode):  # a pipe can be read only once
             content = Path(path).read_bytes() if time.time() - status.st_ctime < _TIMESTAMP_STEP_S else b""
             version = status.st_dev, status.st_ino, status.st_size, status.st_ctime_ns
-            return _parse(_Source(path, content, version, directories))
+            return _Source(path, content, version, directories)
     return None
+
+
+def _file_bundle(path: Any, directories: str | None = None) -> _Bundle | None:
+    return _parse(source) if (source := file_source(path, directories)) else None
 
 
 def _default_directories() -> str:

@@ -2,7 +2,7 @@
 
     session     replaces `Session.request`, and chooses the path of each request
     preparing   makes the `PreparedRequest`; `cookies` adds its Cookie header
-    pools       lends an open connection of urllib3
+    pools       lends a connection of urllib3; `connecting` has it opened if necessary
     exchange    writes the request once, and reads the reply with our parser
     responses   makes the `Response`
     handover    lets the libraries finish an exchange after an error or an unusual reply

@@ -1,4 +1,4 @@
-"""One request and its reply on an open connection. This is the only place where the fast path sends anything."""
+"""One request and its reply. This is the only place where the fast path sends anything."""
 
 import functools
 import io
@@ -8,9 +8,12 @@ import sys
 import time
 from typing import Any, Final
 
+import gevent.socket
+import gevent.ssl
 from urllib3.connection import _get_default_user_agent
 from urllib3.util import parse_url
 
+from swarmproof.load.locust_adapter.fast_requests.connecting import connect
 from swarmproof.load.locust_adapter.fast_requests.preparing import header_lines
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece, only_chunk
@@ -87,6 +90,8 @@ class Exchange:
 
     #: The record for ledgers, if anybody wants it.
     attempt: tuple[CallLog, CallOutcome] | None = None
+    #: Whether it had a socket to send on. Otherwise connecting has failed, or only the libraries can use the socket.
+    is_begun = False
     is_sent = False
     error: BaseException | None = None
     #: None unless the first read brought a whole, ordinary head.
@@ -105,6 +110,13 @@ class Exchange:
         """Send and receive. An exception is stored in `error`, also one that stops the user."""
         sock, start_s = self.connection.sock, time.perf_counter()
         try:
+            if sock is None:
+                self.connection.timeout = send_timeout_s
+                connect(self.connection)
+                sock, self.elapsed_s = self.connection.sock, time.perf_counter() - start_s
+                if type(sock) not in (gevent.socket.socket, gevent.ssl.SSLSocket):
+                    return
+            self.is_begun = True
             self.pool.num_requests += 1
             if sock.timeout != send_timeout_s:
                 sock.settimeout(send_timeout_s)

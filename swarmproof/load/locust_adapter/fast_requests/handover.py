@@ -24,9 +24,9 @@ def finish_in_libraries(exchange: Exchange, session: Any, adapter: Any, settings
     """Return or raise what `session.send(exchange.request, **settings)` would have."""
     pool = _copy(
         exchange.pool,
-        _get_conn=lambda **_: _resume(exchange),
+        _get_conn=lambda **_: _resume(exchange) if exchange.is_begun else exchange.connection,
         _put_conn=exchange.pool._put_conn,
-        _validate_conn=lambda _: None,
+        _validate_conn=lambda _: _validate(exchange),
     )
     # Our wrapper would record a second attempt after an error.
     pool.urlopen = functools.partial(without_wrapper(HTTPConnectionPool, "urlopen"), pool)
@@ -54,6 +54,14 @@ def _copy(original: Any, **replaced: Any) -> Any:
     copy = object.__new__(type(original))
     vars(copy).update(vars(original), **replaced)
     return copy
+
+
+def _validate(exchange: Exchange) -> None:
+    """This is where urllib3 expects an error of connecting."""
+    if not exchange.is_begun:
+        if exchange.error is not None:
+            raise exchange.error
+        exchange.pool._validate_conn(exchange.connection)
 
 
 def _resume(exchange: Exchange) -> Any:

@@ -1,7 +1,8 @@
-"""Lends the connection that urllib3 would use next, if it is open. Only urllib3 opens connections."""
+"""Lends the connection that urllib3 would use next."""
 
 import queue
 import select
+from contextlib import suppress
 from http.client import HTTPResponse
 from typing import Any, Final
 
@@ -12,6 +13,7 @@ from urllib3 import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.connection import HTTPConnection, HTTPSConnection
 
 from swarmproof.core.portable import system
+from swarmproof.records.tracking.call_log import LISTENERS, log_for
 
 #: Set on a pool manager: the keys of its pools, each with the manager's settings at that time. A reference to a pool
 #: would keep its connections open after the manager has dropped it.
@@ -48,7 +50,24 @@ def take_connection(pool: Any) -> Any:
         connection = pool.pool.get(False)
     except (AttributeError, queue.Empty):  # the pool is closed, or all its connections are in use
         return None
-    if type(connection) in (HTTPConnection, HTTPSConnection) and _is_default(connection) and _is_idle(connection):
+    if _is_default(connection) and _is_idle(connection):
+        return connection
+    pool._put_conn(connection)
+    return None
+
+
+def take_unopened(pool: Any, adapter: Any, request: Any, settings: dict[str, Any]) -> Any:
+    """Take the next place of the pool if it has no socket, and return a connection to open. Otherwise return None."""
+    if LISTENERS and log_for(request.method):  # the libraries' observers record a write that could not connect
+        return None
+    try:
+        adapter.cert_verify(pool, request.url, settings["verify"], settings["cert"])
+        connection = pool.pool.get(False)
+    except Exception:  # the libraries will meet it again
+        return None
+    with suppress(Exception):
+        connection = connection or pool._new_conn()
+    if _is_default(connection) and connection.sock is None and connection.auto_open:
         return connection
     pool._put_conn(connection)
     return None
@@ -56,6 +75,8 @@ def take_connection(pool: Any) -> Any:
 
 def _is_default(connection: Any) -> bool:
     """Scripts change these attributes of http.client's class."""
+    if type(connection) not in (HTTPConnection, HTTPSConnection):
+        return False
     return not connection.debuglevel and connection._http_vsn == 11 and connection.response_class is HTTPResponse
 
 

@@ -17,7 +17,7 @@ from swarmproof.load.locust_adapter.fast_requests.obstacles import (
     SESSION_METHODS,
     SkippedFunctions,
 )
-from swarmproof.load.locust_adapter.fast_requests.pools import find_pool, take_connection
+from swarmproof.load.locust_adapter.fast_requests.pools import find_pool, take_connection, take_unopened
 from swarmproof.load.locust_adapter.fast_requests.preparing import prepare
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
@@ -105,7 +105,7 @@ def _request(session: Any, method: str, url: str, named: dict[str, Any], report:
         and (timeouts := timeouts_of(timeout))
         and (message := encode(request, origin, target))
         and (pool := find_pool(adapter, request, origin, settings["verify"], settings["cert"]))
-        and (connection := take_connection(pool))
+        and (connection := take_connection(pool) or take_unopened(pool, adapter, request, settings))
     ):
         exchange = Exchange(request, target, pool, connection)
         exchange.run(*message, *timeouts)

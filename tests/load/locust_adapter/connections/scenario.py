@@ -1,6 +1,7 @@
 """Sends requests of each kind of HTTP user to real TLS servers, and prints what came of them as JSON.
 
-It runs in the folder of the certificates. The argument is "plain", "shared", "static", "misplaced" or "off-in-master".
+It runs in the folder of the certificates. The argument is "plain", "shared", "static", "misplaced", "off-in-master",
+or "fast" for `--fast-requests`.
 """
 
 # ruff: noqa: E402
@@ -28,6 +29,7 @@ import swarmproof
 from swarmproof.core.open_files import raise_descriptor_limit
 from swarmproof.load.locust_adapter.connections import openssl
 from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
+from swarmproof.load.locust_adapter.fast_requests.switch import turn_on
 from swarmproof.load.locust_adapter.runtime.optimizations import follow_master, report_unused
 
 OurUser = swarmproof.FastHttpUser
@@ -215,6 +217,8 @@ def run(mode):
     if mode != "plain":
         wrap_connections()
     follow_master(is_off=mode == "off-in-master")
+    if mode == "fast":
+        turn_on(lambda _: None)
     notes = []
     report_unused(lambda name, _: notes.append(name))
     return {

@@ -15,7 +15,7 @@ from swarmproof.load.locust_adapter.runtime.optimizations import are_switched_of
 ACCEPTED = "anonymous"
 PLAIN = pytest.param("plain", marks=pytest.mark.extended)
 WRAPPED = (
-    pytest.param("shared", marks=pytest.mark.further),
+    *(pytest.param(mode, marks=pytest.mark.further) for mode in ("shared", "fast")),
     *(pytest.param(mode, marks=pytest.mark.extended) for mode in ("static", "misplaced", "off-in-master")),
 )
 CA_SETTINGS = """
@@ -134,7 +134,7 @@ def test_a_further_user_parses_no_bundle(seen, mode):
     spared = {client for client, count in loads.items() if not count}
     if mode in ("plain", "off-in-master") or are_switched_off():
         expected = set(), []
-    elif mode != "shared" or not hasattr(_ssl, "__file__"):
+    elif mode not in ("shared", "fast") or not hasattr(_ssl, "__file__"):
         expected = {"fast, insecure"}, ["shared CA bundles"]
     else:
         expected = set(loads), []

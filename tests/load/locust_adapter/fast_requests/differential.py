@@ -14,6 +14,7 @@ import logging
 import os
 import random
 import re
+import socket
 import sys
 import traceback
 import warnings
@@ -50,6 +51,8 @@ from tests.load.locust_adapter.fast_requests.traffic import (
 CALLS_PER_SESSION = 12
 CERTIFICATES = Path(sys.argv[1])
 PLAIN, TLS = Server(), Server(CERTIFICATES)
+REFUSING, SILENT = socket.socket(), socket.create_server(("127.0.0.1", 0))
+REFUSING.bind(("127.0.0.1", 0))
 #: What the current call has caused, and how often each path was taken and each exception reported.
 seen, coverage = [], Counter()
 
@@ -209,6 +212,31 @@ def special_calls(server):
         yield describe_request(copy.deepcopy(session.get("/").request))
 
 
+def first_calls(server):
+    """Each one has to connect, and is followed by an ordinary call."""
+
+    def first(url="/", **named):
+        with new_session(server) as session:
+            return [call(server, session, "GET", url, in_block=False, **named), call(server, session, "GET", "/")]
+
+    class OtherSocket(socket.socket):
+        pass
+
+    server.reply_to = lambda _: OK
+    for verify in (False, "other-ca.pem", "missing.pem", __file__):
+        yield first(verify=verify and str(CERTIFICATES / verify))
+    for sock in (REFUSING, SILENT):
+        url = f"{server.url.partition(':')[0]}://127.0.0.1:{sock.getsockname()[1]}/"
+        yield first(url, timeout=0.01 if sock is SILENT else None)
+    for error in (gevent.GreenletExit, TimeoutError, socket.gaierror):
+        with mock.patch("urllib3.util.connection.create_connection", side_effect=error):
+            described = first()
+        yield described
+    with mock.patch("socket.socket", OtherSocket):
+        described = first()
+    yield described
+
+
 def differences(label, make_calls):
     turn_off()
     expected = list(make_calls())
@@ -297,6 +325,7 @@ def main(first_seed, count):
         found += differences(seed, functools.partial(seeded_calls, seed))
     for server in (TLS, PLAIN):
         found += differences(server.url, functools.partial(special_calls, server))
+        found += differences(f"first, {server.url}", functools.partial(first_calls, server))
     wrappers = [
         [
             with_wrapper(requests.Session, "send", is_late=is_late),

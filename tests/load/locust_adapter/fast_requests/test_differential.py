@@ -29,7 +29,7 @@ def test_the_comparison_reaches_both_endings_and_each_kind_of_failure(found):
     assert coverage["Exchange"] - 40 > coverage["finish_in_libraries"] > 40
     assert coverage.keys() >= {
         *("HTTPError", "ReadTimeout", "ReadTimeoutError", "ConnectionResetError", "SSLError"),
-        *("ChunkedEncodingError", "InvalidHeader", "GreenletExit", "Timeout"),
+        *("ChunkedEncodingError", "InvalidHeader", "GreenletExit", "Timeout", "ConnectionRefusedError"),
         *("client.hooks", "client.trust_env", "CustomAdapter", "max_retries"),
     }
 
@@ -40,4 +40,4 @@ def test_an_early_or_late_wrapper_sees_every_request_and_is_reported_once(found)
 
 
 def test_only_tested_versions_take_the_fast_path(found):
-    assert found["versions"] == [[0, "requests"], [0, "urllib3"], [2], [0, SWITCH]]
+    assert found["versions"] == [[0, "requests"], [0, "urllib3"], [3], [0, SWITCH]]
