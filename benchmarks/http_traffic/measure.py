@@ -16,7 +16,7 @@ import psutil
 from benchmarks.cores import FIRST
 from benchmarks.http_traffic.nginx import Counters, Nginx, child, serving
 from benchmarks.http_traffic.tools import Tool
-from benchmarks.http_traffic.traffic import InvalidRun, Traffic
+from benchmarks.http_traffic.traffic import VISIT, InvalidRun, Traffic
 
 WARM_UP_S: Final = 0.4
 _TIMEOUT_S: Final = 180
@@ -141,9 +141,20 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
         raise InvalidRun(f"{seen.connections} connections for {traffic.users} users and {requests} requests")
 
 
-def visit_times(lines: Iterable[str], step: int) -> list[float]:
-    """Return when nginx answered this request of each visit. A visit that resumed a TLS session does not count."""
-    return [float(at) for at, number, reused in map(str.split, lines) if int(number) == step and reused == "."]
+class Visit(NamedTuple):
+    """When nginx accepted its connection and answered its last request, in seconds since the epoch."""
+
+    start_s: float
+    end_s: float
+
+
+def complete_visits(lines: Iterable[str]) -> list[Visit]:
+    """Read the log of `VISIT`. A visit that resumed a TLS session does not count."""
+    return [
+        Visit(float(at) - float(age_s), float(at))
+        for at, age_s, number, reused in map(str.split, lines)
+        if int(number) == VISIT.visit_requests and reused == "."
+    ]
 
 
 def cost(tool: Tool, traffic: Traffic, seconds: float) -> Cost:

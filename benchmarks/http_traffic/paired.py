@@ -19,7 +19,7 @@ from statistics import median
 from typing import Final, NamedTuple
 
 from benchmarks.http_traffic.command_line import MOST_FILES, benchmarking, some_of
-from benchmarks.http_traffic.measure import Run, running, visit_times
+from benchmarks.http_traffic.measure import Run, complete_visits, running
 from benchmarks.http_traffic.nginx import serving
 from benchmarks.http_traffic.tables import median_and_range, table
 from benchmarks.http_traffic.tools import LIMIT_S, OPENSSL, Tool
@@ -59,7 +59,7 @@ def visit_cpu_us(sides: Sequence[Side], size: Size) -> Rounds:
         before, start_s = run.cpu_s(), time.time()
         time.sleep(size.seconds)
         spent_s, end_s = run.cpu_s_since(before), time.time()
-        visits = sum(start_s <= at < end_s for at in visit_times(run.server.log(), VISIT.visit_requests))
+        visits = sum(start_s <= visit.end_s < end_s for visit in complete_visits(run.server.log()))
         if not visits:
             raise InvalidRun("no visit was completed in a round")
         return spent_s / visits * 1e6

@@ -41,7 +41,11 @@ class Traffic(NamedTuple):
 
 
 VISIT: Final = Traffic(
-    "a visit", task="visit", verified=True, visit_requests=6, logged="$msec $connection_requests $ssl_session_reused"
+    "a visit",
+    task="visit",
+    verified=True,
+    visit_requests=6,
+    logged="$msec $connection_time $connection_requests $ssl_session_reused",
 )
 ROWS: Final = {
     "get": Traffic("GET", listener="plain"),

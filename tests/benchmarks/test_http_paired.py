@@ -1,10 +1,15 @@
 """The paired rows count connections by the log, and compare each round with its peer."""
 
+from benchmarks.http_traffic.measure import complete_visits
 from benchmarks.http_traffic.paired import PAIRS, read_log, result
 
 
 def test_the_log_gives_the_connections_and_the_users_that_came_back():
     assert read_log(["1 Bearer a", "2 Bearer b", "3 Bearer c", "1 Bearer a", "4 Bearer b"]) == (4, 2)
+
+
+def test_a_visit_needs_six_requests_on_a_connection_that_was_not_resumed():
+    assert complete_visits(["10.000 0.250 5 .", "10.250 0.500 6 .", "11.000 0.500 6 r"]) == [(9.75, 10.25)]
 
 
 def test_the_budget_applies_to_the_median_of_the_rounds_ratios():

@@ -58,3 +58,14 @@ def test_the_search_reports_only_what_a_long_run_confirmed(short, long):
     best = search(run, 30)
     assert (best.rate if best.is_punctual else None) == max((rate for rate in RATES if rate <= long), default=None)
     assert 1 <= windows.count(30) <= 4
+
+
+@pytest.mark.parametrize("limit", [1_000, 2_000, 4_000])
+def test_four_runs_find_a_limit_from_half_to_twice_the_expected_rate(limit):
+    def run(rate, seconds):
+        windows.append(seconds)
+        return Trial(rate, *3 * [1 if rate <= limit else 9], 0)
+
+    windows = []
+    assert search(run, 30, near=2_000).rate == max(rate for rate in RATES if rate <= limit)
+    assert windows == 4 * [30]
