@@ -96,7 +96,7 @@ class MemoryForecast:
 
     def measure(self, elapsed_s: float, key_operations: int) -> Iterator[None]:
         """Estimate the need of the history so far, in parts (see `time_slices`)."""
-        keys, events, specs = self._keys, self._events, installed()
+        keys, events = self._keys, self._events
         yield from keys.measure()
         yield from events.measure()
         needed_bytes = 0.0
@@ -105,6 +105,7 @@ class MemoryForecast:
             self._busiest_key_bytes = share * (key_operations * OPERATION_BYTES + keys.size_bytes)
             needed_bytes += key_operations * _OUTLINE_BYTES + self._busiest_key_bytes
         if events.sample:
+            specs = installed()  # the first call blocks the users while it searches for plugins
             of_sample = sum(
                 count * specs[name].operation_bytes for name, count in events.sample.items() if name in specs
             )
