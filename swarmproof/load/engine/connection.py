@@ -167,7 +167,7 @@ class EngineConnection(BaseConnection):
         """In the user's greenlet, until that is stopped: GreenletExit from outside, or `finish` and all is answered."""
         service = self.recording.service
         service.has_one_route = True
-        service.working.clear()
+        service.forget_working()
         try:
             self.begin()
             while not self.finished.is_set():

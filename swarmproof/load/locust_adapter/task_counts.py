@@ -49,7 +49,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             runs, service = life.task_runs[task.__qualname__ if is_function else task_name(task)], life.service
             lane = lane_of(greenlet)
             lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
-            began_ns = monotonic_ns() if (weight := runs.begin()) else 0
+            weight, began_ns = (0, 0) if runs.untimed > 0 else (runs.begin(), monotonic_ns())
             try:
                 if not (is_function and is_plain):
                     original(self, task)
@@ -65,7 +65,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if weight or lane.has_failed or service.served_ns is served_ns:
                 runs.end(end_of(lane, service, served_ns, tried_ns), began_ns, weight)
             else:
-                runs.completed += 1
+                runs.untimed -= 1
 
         return execute_task
 

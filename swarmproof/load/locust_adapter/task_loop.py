@@ -8,6 +8,7 @@ skipped, as locust-plugins does for `--iterations`, nothing is skipped.
 """
 
 import random
+import sys
 from collections import defaultdict
 from functools import partial
 from types import FunctionType
@@ -35,7 +36,7 @@ class _Uncounted(TaskRuns):
 
     def __init__(self) -> None:
         super().__init__()
-        self.untimed = -1
+        self.untimed = sys.maxsize
 
     def end(self, end: TaskEnd, began_ns: int = 0, weight: int = 0) -> None:
         pass
@@ -44,6 +45,8 @@ class _Uncounted(TaskRuns):
 _random_bits: Final = random.getrandbits
 #: Stands in for the users of a test without records, so that the loop needs no second path.
 _UNRECORDED: Final = UserLife("", defaultdict(_Uncounted), UserService.unrecorded(), tasks=1)
+#: It has no untimed runs, which sends a task to `execute_task`.
+_NOT_INLINED: Final = TaskRuns()
 _SKIPPED: Final = ("execute_next_task", "get_next_task", "schedule_task", "wait", "wait_time")
 
 
@@ -92,17 +95,20 @@ class TaskLoop(DefaultTaskSet):
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
         task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
-        function: Any = None  # the last plain task, whose count is `runs`
-        runs = _UNRECORDED.task_runs[""]
+        previous: Any = None  # the last plain task, whose count is `runs`
+        runs = _NOT_INLINED
         lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
         lane.has_failed = False
         while True:
-            if task is not function and type(task) is FunctionType and life.tasks:
-                function, runs = task, life.task_runs[task.__qualname__]
-            if task is function and runs.untimed:  # as in `count_tasks`, without its call
+            if task is not previous:
+                if type(task) is FunctionType and life.tasks:
+                    previous, runs = task, life.task_runs[task.__qualname__]
+                else:
+                    previous, runs = None, _NOT_INLINED
+            if runs.untimed > 0:  # as in `count_tasks`, without its call
                 life.tasks += 1
-                runs.untimed -= 1
-                served_ns, tried_ns = service.served_ns, service.tried_ns
+                served_ns = service.served_ns
+                tried_ns = service.tried_ns
                 try:
                     if (result := task(user)) is not None:
                         note_result(life, result)
@@ -112,7 +118,7 @@ class TaskLoop(DefaultTaskSet):
                 if (lane.has_failed or service.served_ns is served_ns) and is_recorded:
                     runs.end(end_of(lane, service, served_ns, tried_ns))
                 else:
-                    runs.completed += 1
+                    runs.untimed -= 1
             else:
                 self.execute_task(task)  # type: ignore[no-untyped-call]
             if not goes_on or not pace.has_yielded or queue or user._state == LOCUST_STATE_STOPPING:

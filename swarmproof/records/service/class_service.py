@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT, Evidence
 from swarmproof.records.service.interruptions import Folder
+from swarmproof.records.service.rhythm import Peers
 from swarmproof.records.service.routes import NEW_PAGES
 
 if TYPE_CHECKING:
@@ -27,6 +28,7 @@ class ClassService:
         self.usual_ns: dict[str, int] = {}
         self.first_destinations: dict[str, str] = {}
         self._destinations: dict[str, dict[str, None]] = defaultdict(dict)
+        self.peers: dict[str, Peers] = defaultdict(Peers)
         #: When the users were told to stop; 0 until then.
         self.stopped_ns = 0
         self.ended = Folder()

@@ -22,11 +22,22 @@ class Stream(Protocol):
 
 
 @dataclass(slots=True)
+class Peers:
+    """The users that get the pushes of one route regularly, and the sum of their longest gaps."""
+
+    users: int = 0
+    longest_ns: int = 0
+
+
+@dataclass(slots=True)
 class Rhythm:
     """The pushes of one route to one user. Time counts only while the user listens."""
 
     name: str
     last_ns: int
+    peers: Peers
+    #: Its part in `peers.longest_ns`.
+    shared_ns: int = 0
     #: The longest ordinary gap, and the sum of the gaps until the pushes were regular.
     usual_ns: int = 0
     history_ns: int = 0
@@ -45,7 +56,11 @@ class Rhythm:
         return (self.paused_ns or now_ns) - self.last_ns - self.excused_ns
 
     def is_overdue(self, now_ns: int) -> bool:
-        return self.is_regular and self.silence_ns(now_ns) > overdue_after_ns(self.usual_ns)
+        """Among many users with random gaps, some have seen only short ones. They adopt their peers' average."""
+        if not self.is_regular or self.silence_ns(now_ns) <= overdue_after_ns(self.usual_ns):
+            return False
+        self.usual_ns = max(self.usual_ns, self.peers.longest_ns // self.peers.users)
+        return self.silence_ns(now_ns) > overdue_after_ns(self.usual_ns)
 
     @property
     def is_up_to_date(self) -> bool:
@@ -56,6 +71,11 @@ class Rhythm:
         if not self.is_regular:
             self.history_ns += gap_ns
             self.is_regular = self.history_ns >= LONG_NS and self.history_ns > (HISTORY - 1) * self.usual_ns
+            self.peers.users += self.is_regular
+            gap_ns = self.usual_ns
+        if self.is_regular and gap_ns > self.shared_ns:
+            self.peers.longest_ns += gap_ns - self.shared_ns
+            self.shared_ns = gap_ns
 
     def learn_lull(self, silence_ns: int) -> None:
         """One lull may be a fault, but a second one shows that the pushes come in phases."""

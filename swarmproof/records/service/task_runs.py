@@ -35,48 +35,49 @@ class TaskSecond:
 class TaskRuns:
     """The users of a class share it.
 
-    While `untimed` is positive, a task loop may decrement it instead of calling `begin`. If that run completes, the
-    loop may increment `completed` instead of calling `end`.
+    While `untimed` is positive, a run need not call `begin`, and is counted when it ends. If it has completed, it may
+    decrement `untimed` instead of calling `end`.
     """
 
-    __slots__ = ("_begun", "_begun_before", "_seconds", "_weighed", "completed", "untimed")
+    __slots__ = ("_count", "_count_before", "_granted", "_seconds", "_weighed", "untimed")
 
     def __init__(self) -> None:
-        self.untimed = self.completed = 0
-        self._begun = 0  # includes `untimed`
-        #: The runs before the latest report, and those of `_begun` that a timed one represents.
-        self._begun_before = self._weighed = 0
+        #: Their difference is the completed runs that are in no second yet.
+        self.untimed = self._granted = 0
+        #: The runs since the latest report, those of them that a timed one represents, and those of that report.
+        self._count = self._weighed = self._count_before = 0
         self._seconds: dict[int, TaskSecond] = {}
 
     def begin(self) -> int:
-        """Count a run. Returns the number of runs that its duration represents, or 0 if it need not be timed."""
-        if self.untimed:
-            self.untimed -= 1
-            return 0
-        weight, self._weighed = self._begun + 1 - self._weighed, self._begun + 1
-        self.untimed = max(self._begun, self._begun_before) // _TIMED_RUNS
-        self._begun += self.untimed + 1
+        """Count a run that is to be timed, and return the number of runs that its duration represents."""
+        self._collect()
+        self._count += 1
+        weight, self._weighed = self._count - self._weighed, self._count
+        self.untimed = self._granted = max(self._count, self._count_before) // _TIMED_RUNS
         return weight
 
     def end(self, end: TaskEnd, began_ns: int = 0, weight: int = 0) -> None:
+        """`weight` is the result of `begin`, if that was called."""
         now_ns = monotonic_ns()
         second = self._second_at(now_ns)
         second.ends[end] += 1
-        if weight and end <= TaskEnd.FAILED:
+        if not weight:
+            self._count, self.untimed, self._granted = self._count + 1, self.untimed - 1, self._granted - 1
+        elif end <= TaskEnd.FAILED:
             second.durations_us[(now_ns - began_ns) // 1000] += weight
 
     def take(self) -> tuple[int, dict[int, TaskSecond]]:
-        """Return how many runs have begun since the last call, and those that have ended."""
-        if self.completed:
-            self._second_at(monotonic_ns())
-        self._begun_before, seconds, self._seconds = self._begun - self.untimed, self._seconds, {}
-        self._begun = self.untimed = self._weighed = 0
-        return self._begun_before, seconds
+        """Return the number of runs since the last call, and their ends by second."""
+        self._collect()
+        self._count_before, seconds, self._seconds = self._count, self._seconds, {}
+        self._count = self._weighed = self.untimed = self._granted = 0
+        return self._count_before, seconds
+
+    def _collect(self) -> None:
+        if completed := self._granted - self.untimed:
+            self._second_at(monotonic_ns()).ends[TaskEnd.COMPLETED] += completed
+            self._count, self._granted = self._count + completed, self.untimed
 
     def _second_at(self, now_ns: int) -> TaskSecond:
-        """Return the current second, after moving `completed` into it."""
         number = now_ns // NS_PER_S
-        second = self._seconds.get(number) or self._seconds.setdefault(number, TaskSecond())
-        second.ends[TaskEnd.COMPLETED] += self.completed
-        self.completed = 0
-        return second
+        return self._seconds.get(number) or self._seconds.setdefault(number, TaskSecond())

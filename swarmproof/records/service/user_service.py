@@ -6,7 +6,7 @@ its ticks have stopped. Nothing here reads a clock or knows of faults.
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.service.class_service import ClassService
@@ -44,6 +44,7 @@ class UserService:
     __slots__ = (
         "_closed_ns",
         "_connected_ns",
+        "_copies",
         "_counted_s",
         "_destination",
         "_failed_ns",
@@ -72,6 +73,7 @@ class UserService:
         #: The latest successful reply or push, and the latest other sign that the user sends or listens.
         self.served_ns = self.tried_ns = 0
         self.working: set[str] = set()
+        self._copies: tuple[dict[str, Any], ...] = ()
         #: The tasks that have sent nothing since `active_ns`.
         self.empty_tasks = 0
         #: Whether any reply ends the failures of all names. The engine does not know the names in a batch.
@@ -173,7 +175,7 @@ class UserService:
     def note_empty_task(self, at_ns: int) -> None:
         if not self.empty_tasks:
             self._idle_since_ns = self.active_ns or at_ns
-            self.working.clear()
+            self.forget_working()
         self.empty_tasks += 1
 
     def _wake(self, at_ns: int) -> None:
@@ -187,6 +189,21 @@ class UserService:
     def _route(self, name: str) -> str:
         return "" if self.has_one_route else route_of(name)
 
+    def share_working(self, copy: dict[str, Any]) -> None:
+        """Have a client's copy of `working` emptied with it, once."""
+        if self._closed_ns:
+            return
+        if len(self._copies) >= _MAX_WORKING:  # each visitor has a new client
+            self.forget_working()
+        self._copies += (copy,)
+
+    def forget_working(self) -> None:
+        """Have the next reply of each name passed to `note_reply`."""
+        self.working.clear()
+        for copy in self._copies:
+            copy.clear()
+        self._copies = ()
+
     def _trust(self, name: str) -> None:
         if len(self.working) < _MAX_WORKING:
             self.working.add(name)
@@ -196,7 +213,7 @@ class UserService:
         usual_ns = self._shared.usual_ns.get(route, took_ns)
         if took_ns > overdue_after_ns(usual_ns):
             replies.ordinary, replies.slow_ns = 0, max(replies.slow_ns, took_ns)
-            self.working.clear()
+            self.forget_working()
             return
         self._shared.usual_ns[route] = max(usual_ns, took_ns)
         replies.ordinary += HISTORY if self.has_one_route else 1
@@ -302,7 +319,8 @@ class UserService:
             rhythm.pause(at_ns, Stream)
 
     def _new_rhythm(self, name: str, at_ns: int) -> Rhythm:
-        return self._rhythms.setdefault(route_of(name), Rhythm(name, at_ns))
+        route = route_of(name)
+        return self._rhythms.setdefault(route, Rhythm(name, at_ns, self._shared.peers[route]))
 
     def _note_gap(self, route: str, rhythm: Rhythm, at_ns: int) -> None:
         if rhythm.is_overdue(at_ns):
@@ -335,7 +353,7 @@ class UserService:
     def _extend(self, key: _Key, name: str, first_ns: int, at_ns: int, was_regular: bool) -> Interruption:
         """Return the open interruption, or a new one, which has lasted until `at_ns`."""
         at_s = at_ns / NS_PER_S
-        self.working.clear()
+        self.forget_working()
         if (row := self._open.get(key)) is None:
             noticed_s = max(at_s, self._noticed_s or at_s)  # in order, so that one of them is the user's first
             times = first_ns / NS_PER_S, noticed_s, at_s, at_s
@@ -401,7 +419,7 @@ class UserService:
         """The user begins to stop. What `on_stop` sends does not show whether it was served."""
         if not self._closed_ns:
             self._closed_ns, self._was_asleep, self.is_asleep = at_ns, self.is_asleep(), bool
-            self.working.clear()
+            self.forget_working()
             self._note_final_silence()
 
     def _note_final_silence(self) -> None:

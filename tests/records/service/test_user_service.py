@@ -133,6 +133,37 @@ def test_only_a_changed_destination_stays_open(process, user, pages):
     assert [row.destination for row in process.report(14) if row.ending == "open"] == ["/login"]
 
 
+def test_a_block_that_is_reported_late_neither_resumes_nor_rewinds(process, user):
+    reply(user, 1, 2, 3)
+    ticks(user, 4, 9)
+    fail(user, 9, name="GET /inner")
+    reply(user, 3.5)
+    assert (user.served_ns, [row.resumed_s for row in process.report(9.1)]) == (ns(8.9), [None])
+
+
+def test_a_hang_is_regular_after_replies_of_any_routes(process, user):
+    reply(process.user(), 1, name="GET /d")
+    for at_s, page in ((5, "a"), (10, "b"), (15, "c")):
+        reply(user, at_s, name=f"GET /{page}")
+        process.report(at_s)
+    user.note_cancelled("GET /d", ns(20), ns(30))
+    assert [(row.kind, row.leaves_unserved) for row in process.report(30)] == [("wait", True)]
+
+
+@pytest.mark.parametrize("deaf", [0, 100])
+def test_random_pushes_show_only_the_deaf_users(process, deaf):
+    chance, pushes = random.Random(1), []
+    for number in range(1_000):
+        user, at_s = process.user(), 1.0
+        while (at_s := at_s + chance.expovariate(1)) < (16 if number < deaf else 45):
+            pushes.append((at_s, user))
+    for at_s, user in sorted(pushes):
+        user.note_push("push tick", ns(at_s))
+    rows = [row for row in process.report(45) if row.noticed_s > 16]
+    assert 0.95 * deaf <= sum(row.users for row in rows if row.ending == "open") <= deaf
+    assert sum(row.users for row in rows if row.ending == "served") <= 2
+
+
 def test_on_stop_serves_nobody(process, user):
     reply(user, 1, 2, 3)
     fail(user, 4)
@@ -196,11 +227,11 @@ def test_coarse_rows_keep_their_users_and_bounds(process):
 def test_all_runs_of_a_task_are_counted_although_few_are_timed():
     runs, times, timed = TaskRuns(), TaskTimes(), 0
     for _ in range(20_000):
-        if weight := runs.begin():
-            runs.end(TaskEnd.COMPLETED, 0, weight)
+        if runs.untimed <= 0:
+            runs.end(TaskEnd.COMPLETED, 0, runs.begin())
             timed += 1
         else:
-            runs.completed += 1
+            runs.untimed -= 1
     begun, seconds = runs.take()
     rows = [["buy", second, ended.ends, ended.packed_durations()] for second, ended in seconds.items()]
     times.add(summed_tasks([(rows, 0), (rows, 5)]))
