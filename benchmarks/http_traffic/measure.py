@@ -136,7 +136,7 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
     if traffic.visit_requests:
         is_expected = 0 <= seen.connections - seen.requests / traffic.visit_requests <= traffic.users
     else:
-        is_expected = seen.connections >= requests if traffic.listener == "closing" else seen.connections <= most
+        is_expected = seen.connections <= most
     if not is_expected:
         raise InvalidRun(f"{seen.connections} connections for {traffic.users} users and {requests} requests")
 

@@ -91,7 +91,7 @@ def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator["sub
 def serving(traffic: Traffic) -> Iterator[Nginx]:
     """A fresh nginx on the last core, in a temporary folder that the tool may use too."""
     with tempfile.TemporaryDirectory(prefix="http-traffic-") as name:
-        folder, ports = Path(name), free_ports("plain", "tls", "closing", "http2")
+        folder, ports = Path(name), free_ports("plain", "tls", "http2")
         # nginx closes idle connections when fewer than a sixteenth of its slots are free.
         slots = traffic.users * 9 // 8 + 256
         timing = _TIMING if traffic.timed else _LOGGING if traffic.logged else ""

@@ -13,7 +13,7 @@ class Traffic(NamedTuple):
     title: str
     #: A function of this name is in locustfile.py, and in k6.js and wrk.lua if these tools send the row.
     task: str = "get"
-    #: One of nginx's listeners: plain, tls, closing (TLS without keep-alive), or http2 (TLS; it refuses HTTP/1.1).
+    #: One of nginx's listeners: plain, tls, or http2 (TLS; it refuses HTTP/1.1).
     listener: str = "tls"
     users: int = 20
     think_s: float = 0.0
@@ -57,7 +57,6 @@ ROWS: Final = {
     "redirect": Traffic("TLS GET, redirected once (per hop)", task="redirect", hops=2),
     "http2": Traffic("HTTP/2 TLS GET", listener="http2"),
     "http2post": Traffic("HTTP/2 TLS POST, gzip, cookies", task="post", listener="http2"),
-    "connect": Traffic("TLS GET, new connection each", listener="closing"),
     "rate": Traffic("TLS GET, 50 users, open loop at 2,000/s", users=50, rate=2_000),
     "identical": Traffic("best case: identical GETs", task="identical", listener="plain"),
 }

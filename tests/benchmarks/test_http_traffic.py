@@ -15,7 +15,7 @@ from benchmarks.http_traffic.many_users import read_log
 from benchmarks.http_traffic.measure import Cost, check_counts
 from benchmarks.http_traffic.nginx import Counters, serving
 from benchmarks.http_traffic.tables import costs_table
-from benchmarks.http_traffic.traffic import ROWS, InvalidRun
+from benchmarks.http_traffic.traffic import ROWS, VISIT, InvalidRun
 from tests.support.components import require
 
 #: The benchmark against an nginx whose bodies end with a second, wrong id.
@@ -82,16 +82,18 @@ def test_many_users_are_measured(tmp_path: Path) -> None:
 
 def test_each_user_may_have_a_request_in_flight_at_the_end() -> None:
     check_counts(ROWS["get"], 980, 0, Counters(connections=20, requests=1_000))
-    check_counts(ROWS["connect"], 980, 0, Counters(connections=1_000, requests=1_000))
+    check_counts(VISIT, 980, 0, Counters(connections=180, requests=1_000))
 
 
 @pytest.mark.parametrize(
     ("row", "requests", "failures", "connections"),
-    [("get", 979, 0, 20), ("get", 1_001, 0, 20), ("get", 1_000, 1, 20), ("get", 1_000, 0, 99), ("connect", 990, 0, 20)],
+    [("get", 979, 0, 20), ("get", 1_001, 0, 20), ("get", 1_000, 1, 20), ("get", 1_000, 0, 99), ("visit", 990, 0, 20)],
 )
 def test_other_counts_are_refused(row: str, requests: int, failures: int, connections: int) -> None:
     with pytest.raises(InvalidRun):
-        check_counts(ROWS[row], requests, failures, Counters(connections=connections, requests=1_000))
+        check_counts(
+            (ROWS | {"visit": VISIT})[row], requests, failures, Counters(connections=connections, requests=1_000)
+        )
 
 
 def test_ratios_are_taken_within_rounds_and_a_missed_rate_is_shown() -> None:
