@@ -403,7 +403,9 @@ MEASURED = (
     "benchmarks.varied_traffic",
     "benchmarks.http_traffic",
     "benchmarks.http_traffic.paired",
+    "benchmarks.http_traffic.paired --rows visit,visit-k6,visit-stock --seconds 4",
     "benchmarks.http_traffic.punctual",
+    "benchmarks.http_traffic.punctual --visits --near 110 --seconds 15",
     "benchmarks.web_pages --rounds 2",
     "benchmarks.grpc_calls",
     "benchmarks.rpc_calls --rounds 5",
@@ -485,14 +487,7 @@ SCENES["measurements"] = Scene(
 
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
-    **dict.fromkeys(
-        (
-            "python -m benchmarks.master --workers 1000",
-            "python -m benchmarks.master --workers 200 --seconds 600 --ours",
-            "python -m benchmarks.master --workers 20 --real 2 20 --ours",
-        ),
-        "a quarter of an hour together; shorter: tests/benchmarks/test_budgets.py",
-    ),
+    "python -m benchmarks.master --workers 1000": "two minutes; shorter: tests/benchmarks/test_budgets.py",
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
