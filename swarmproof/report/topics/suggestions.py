@@ -19,7 +19,8 @@ from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.sentences import most_slowed, slowdown_text
-from swarmproof.report.changes.table import Kind, Row
+from swarmproof.report.changes.subjects import Kind
+from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.load_account import classes_with_long_think_time, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
