@@ -68,7 +68,16 @@ class Recording:
     """Records the requests of one client: `request_type` and `url` are the same for all of them."""
 
     # Every request reads these, and the other attributes of an object become slower once it has been copied.
-    __slots__ = ("__dict__", "__weakref__", "_tallies", "breaker", "known_service", "listeners", "locust_alone")
+    __slots__ = (
+        "__dict__",
+        "__weakref__",
+        "_tallies",
+        "_working",
+        "breaker",
+        "known_service",
+        "listeners",
+        "locust_alone",
+    )
 
     #: The row for names beyond the limit.
     others = OTHER_NAMES
@@ -105,6 +114,8 @@ class Recording:
         self.listeners: list[Any] = listeners_of(environment.events.request)
         self.locust_alone = [listener for listener in self.listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
+        #: The tallies of the names whose quick successes need no other step. The user's service empties it.
+        self._working: dict[str, Tally] = {}
         self.breaker = breaker_of(environment, url)
         #: For hot paths, which use `service` unless a name is in its `working`.
         self.known_service = _NO_SERVICE
@@ -131,7 +142,7 @@ class Recording:
         """Count the following requests for this node. Each node has separate tallies, so a request costs no more."""
         if address != self.node:
             self.node = self._url = address
-            self._tallies = {}
+            self._tallies, self._working = {}, {}
 
     def _count_for_node(self, outcome: int) -> None:
         recorder.evidence.load.classes[self.class_name].count_for_node(self.node, outcome, monotonic_ns())
@@ -190,7 +201,7 @@ class Recording:
     def in_role(self, role: Role) -> "Recording":
         """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""
         recording = copy.copy(self)
-        recording.role, recording.breaker, recording._tallies = role, None, {}
+        recording.role, recording.breaker, recording._tallies, recording._working = role, None, {}, {}
         if role in (Role.CONNECT, Role.PUSH):
             recording.node = ""
         if role is Role.PUSH:
@@ -251,23 +262,20 @@ class Recording:
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None
     ) -> None:
         """A request that was answered as it should be."""
-        if self.breaker is not None:
-            self.breaker.succeeded()
         if self.listeners == self.locust_alone:
-            try:
-                tally = self._tallies[name][0]
-            except KeyError:
-                tally = self.tally_of(name)[0]
+            if return_ns - call_ns < LONG_NS and name in self._working:
+                tally = self._working[name]
+                self.known_service.served_ns = return_ns
+            else:
+                tally = self._note_batched(name, call_ns, return_ns)
             if length:
                 tally.lengths_sum += length
             tally.intended.append(intended_ns)
             tally.call.append(call_ns)
             tally.returned.append(return_ns)
-            if return_ns - call_ns < LONG_NS and tally.operation in self.known_service.working:
-                self.known_service.served_ns = return_ns
-            else:
-                self._note_success(tally.operation, call_ns, return_ns)
             return
+        if self.breaker is not None:
+            self.breaker.succeeded()
         self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
         if self.node:
             self._count_for_node(OK)
@@ -282,6 +290,18 @@ class Recording:
             start_time=Recorded(EPOCH_OFFSET_S + call_ns / NS_PER_S),
             url=self._url,
         )
+
+    def _note_batched(self, name: str, call_ns: int, return_ns: int) -> Tally:
+        """Tell the breaker and the user's service of a success, and return its batch."""
+        tally: Tally = (self._tallies.get(name) or self.tally_of(name))[0]
+        self._note_success(tally.operation, call_ns, return_ns)
+        if self.breaker is not None:
+            self.breaker.succeeded()
+        elif tally.operation in self.known_service.working and self.role is Role.REQUEST and name in self._tallies:
+            if not self._working:
+                self.known_service.share_working(self._working)
+            self._working[name] = tally
+        return tally
 
     def failed(
         self,

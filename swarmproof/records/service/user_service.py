@@ -374,12 +374,15 @@ class UserService:
             self._shared.ended.add(row)
 
     def _count_unserved(self, until_ns: int) -> None:
-        """Count the user for the seconds that have ended while it was unserved, also if that shows only now."""
-        until_s = until_ns // NS_PER_S
-        if until_s > self._counted_s and (
-            begins := [row.first_s for row in self._open.values() if row.leaves_unserved]
-        ):
-            for second in range(max(self._counted_s, int(min(begins))), until_s):
+        """Count the user for the seconds that have ended while it was unserved, also if that shows only now.
+
+        The time after another route has resumed it counts only when it fails again, or stops without a success.
+        """
+        if (until_s := until_ns // NS_PER_S) <= self._counted_s:
+            return
+        rows = (row for row in self._open.values() if row.resumed_s is None or self._closed_ns)
+        if begins_s := [row.first_s for row in rows if row.leaves_unserved]:
+            for second in range(max(self._counted_s, int(min(begins_s))), until_s):
                 self._shared.unserved[second] += 1
             self._counted_s = until_s
 

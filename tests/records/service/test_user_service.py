@@ -79,6 +79,9 @@ def test_a_route_that_fails_beside_a_working_one(process, user, has_worked, retr
     for at_s in range(2, 3 + retries):
         fail(user, at_s, name=f"POST /orders/{at_s}")
         reply(user, at_s + 0.5)
+    process.report(8)
+    assert not process.unserved[7]  # its next attempt may succeed
+    user.close(ns(9))
     (row,) = process.report(9)
     assert (row.ending, row.leaves_unserved, process.unserved[8]) == ("open", is_unserved, is_unserved)
 
