@@ -238,8 +238,8 @@ class Customer(FastHttpUser):
     )
     host = f"http://127.0.0.1:{(project / 'port').read_text()}"
     done = swarmproof("run", "shop.py", "-t", "1s", "-u", "2", "--host", host, directory=project)
-    assert_exit(done, 0)
-    assert "accounts.csv ran out after 1 row" in done.stdout
+    assert_exit(done, 2)
+    assert "1 of 2 Customer users got no row of accounts.csv" in done.stdout
 
 
 def test_the_end_of_locusts_log_is_told_without_its_tables() -> None:

@@ -12,7 +12,7 @@ from swarmproof.core.message import TRY
 from swarmproof.judge import kinds as finding_kinds
 from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
-from swarmproof.records.measurements.latency import CANCELLED, FAILED
+from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
@@ -264,6 +264,6 @@ def test_a_page_that_was_never_reached_is_noted(name, destination, redirected, u
 def test_try_is_not_advised_for_a_request_that_only_waited(failures):
     load = Session(faults=()).at(CALL, range(25)).at("GET /poll", [0], FAILED, count=failures)
     for _ in range(3):
-        load.recorder.record("GET /poll", load.ns(1), load.ns(1), load.ns(25), CANCELLED)
+        load.recorder.cancelled("GET /poll", load.ns(1), load.ns(1), load.ns(25))
     (ruling,) = observed(load.case())
     assert (TRY in ruling.next_step, advised(ruling)) == (bool(failures), ["failures{GET /poll}"])

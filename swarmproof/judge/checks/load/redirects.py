@@ -19,8 +19,8 @@ def unreached_pages(latency: LatencyStore) -> Iterator[Observation]:
         destinations[route][destination] = seconds.total()
     successes, sessions, at_start = Counter[str](), Counter[str](), set[str]()
     for account in latency.evidence.load.classes.values() if destinations else ():
-        for name, counts in account.requests.items():
-            successes[route_of(name)] += counts[OK]
+        for name, outcomes in account.requests.items():
+            successes[route_of(name)] += outcomes[OK]
         sessions.update(dict.fromkeys(map(route_of, account.requests), account.visits or account.started))
         at_start.update(route_of(name.partition("?")[0]) for name in account.start_requests)
     found = {}
