@@ -64,5 +64,9 @@ def encodable(text: str, stream: object) -> str:
 
 def escape_unencodable() -> None:
     """Print an escape for a character that a legacy code page lacks, as Python does on standard error."""
-    if isinstance(stream := sys.__stdout__, io.TextIOWrapper) and stream.encoding.lower() != "utf-8":
+    if (
+        isinstance(stream := sys.__stdout__, io.TextIOWrapper)
+        and not stream.closed
+        and stream.encoding.lower() != "utf-8"
+    ):
         stream.reconfigure(errors="backslashreplace")

@@ -30,7 +30,7 @@ _CREATE_SUSPENDED, _CREATE_NEW_PROCESS_GROUP, _CREATE_NO_WINDOW = 0x4, 0x200, 0x
 _PROCESS_TERMINATE, _PROCESS_SET_QUOTA, _PROCESS_SUSPEND_RESUME, _SYNCHRONIZE = 0x1, 0x100, 0x800, 0x100000
 _FILE_APPEND_DATA, _FILE_READ_ATTRIBUTES, _GENERIC_READ = 0x4, 0x80, 0x80000000
 _FILE_SHARE_ALL, _OPEN_EXISTING, _OPEN_ALWAYS, _O_NOINHERIT = 0x7, 3, 4, 0x80
-_KILL_ON_JOB_CLOSE, _IGNORE_TIMER_RESOLUTION = 0x2000, 0x4
+_SILENT_BREAKAWAY_OK, _KILL_ON_JOB_CLOSE, _IGNORE_TIMER_RESOLUTION = 0x1000, 0x2000, 0x4
 _ERROR_ALREADY_EXISTS, _INFINITE, _SIGBREAK = 183, 0xFFFFFFFF, 21
 
 IS_UNIX: bool = False
@@ -151,7 +151,8 @@ def wait_for(process: "subprocess.Popen[bytes]", timeout_s: float | None = None)
 
 
 def spawn(command: Sequence[str], env: Mapping[str, str], stdin: int, output: int) -> int:
-    return _start(command, 0, env=env, stdin=stdin, stdout=output, stderr=output).pid
+    """Its children stay outside the job, so that its watchdog can clean up after KILL."""
+    return _start(command, _SILENT_BREAKAWAY_OK, env=env, stdin=stdin, stdout=output, stderr=output).pid
 
 
 def reap(pid: int) -> bool:

@@ -20,6 +20,7 @@ from locust.runners import WorkerRunner
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.portable import system
+from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
@@ -135,6 +136,7 @@ def _extend_web_ui(extension: Commander) -> None:
     gevent.spawn(check_login)
 
 
+escape_unencodable()
 system.request_precise_timers()
 warnings.filterwarnings("ignore", "libuv only supports millisecond")  # of our short waits, but shown as the script's
 secure_channel()

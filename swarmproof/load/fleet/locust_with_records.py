@@ -15,7 +15,7 @@ from importlib import import_module
 from pathlib import Path
 
 from swarmproof.core.portable import system
-from swarmproof.core.portable.text import escape_unencodable, write_utf8
+from swarmproof.core.portable.text import write_utf8
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import (
@@ -45,7 +45,6 @@ def main() -> None:
     system.accept_signals()
     if job := take_job():
         write_utf8()
-    escape_unencodable()
     if isinstance(job, InspectJob):
         inspect_and_exit(job)
     if job is None:

@@ -1,12 +1,12 @@
 """The next step after a run that passed: how to deal with what it showed, or to ask a question that it left out."""
 
 import math
-import shlex
 from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import see_failures
+from swarmproof.core.portable import system
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.load.sizing import size_load
@@ -114,7 +114,7 @@ def _for_slowdown(contents: Contents) -> str:
     # By its factor, the limit is halfway between the usual time and the slow one.
     limit_ms = float(f"{math.sqrt((usual_us or 0) * (later_us or 0)) / 1000:.2g}")
     name = "" if row.kind is Kind.COMBINED else f"{{{row.name}}}"
-    threshold = shlex.quote(f"{metric}{name} {change.phase} faults < {limit_ms:.10g}ms")
+    threshold = system.quote(f"{metric}{name} {change.phase} faults < {limit_ms:.10g}ms")
     return f"{text}; to fail on that, add --threshold {threshold}"
 
 

@@ -20,7 +20,10 @@ SUPERVISOR = ("running.", "targets.", "faults")
 #: The parts of those packages that scripts need too.
 SHARED = re.compile(r"running\.(api|plan)\b|targets\.(stores\b|runtime\b(?!\.(guard|process)$))")
 #: They start targets or inject faults.
-FOR_UNIX = ("faults/", "systems/", "targets/", "running/launcher/pods/", "core/portable/unix.py")
+FOR_UNIX = (
+    *("faults/", "systems/", "targets/", "core/portable/unix.py"),
+    *("commands/new/kubernetes/", "commands/new/protocol.py", "running/launcher/pods/", "running/search/shrink/"),
+)
 #: The other uses of Unix, which Windows does not reach. Prefer `core.portable.system` to a new entry.
 GUARDED = {
     "commands/worker.py": {"os.sched_getaffinity"},
@@ -41,7 +44,7 @@ GUARDED = {
 }
 UNIX_NAME = re.compile(
     "|".join(rf"{module.__name__}\.(?:{'|'.join(names.split())})\b" for module, names in ATTRIBUTES.items())
-    + rf"|import (?:{'|'.join(MODULES)})\n|pass_fds|start_new_session|os\.kill\b"
+    + rf"|import (?:{'|'.join(MODULES)})\n|pass_fds|start_new_session|os\.kill\b|shlex\.(?:quote|join)"
 )
 #: The position of the argument `encoding`.
 TEXT_CALLS = {"read_text": 0, "write_text": 1, "open": 3, "fdopen": 3}
