@@ -84,11 +84,10 @@ def higher_median(usual: Histogram, later: Histogram, phase: str, chance: float)
 def long_waits(usual: Histogram, later: Histogram, phase: str, chance: float, stalled_us: float) -> Change | None:
     """`stalled_us` is the longest stall of the generator, for which the server is not to blame."""
     limit_us = max(DELAYED_US, STALL_FACTOR * usual.percentile_us(99)) + stalled_us
-    if not usual.sum_us or later.max_us <= usual.max_us or _chance_above(limit_us, usual, later) >= chance:
+    if not 0 < FACTOR * usual.max_us < later.max_us or _chance_above(limit_us, usual, later) >= chance:
         return None
-    return Change(
-        Measure.WAITS, phase, (later.sum_us / later.total) / (usual.sum_us / usual.total), later.max_us > WAIT_US
-    )
+    # A few waits weigh as much as the least factor by which all requests would count as stalled.
+    return Change(Measure.WAITS, phase, STALL_FACTOR, later.max_us > WAIT_US)
 
 
 def _chance_above(limit_us: float, usual: Histogram, later: Histogram) -> float:

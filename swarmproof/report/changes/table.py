@@ -127,7 +127,16 @@ def _importance(row: Row) -> tuple[float, ...]:
     later = [figures for phase, figures in row.phases.items() if phase != BEFORE]
     median_us = max(figures.p50_us or figures.max_us or 0 for figures in later)
     is_request = row.kind is Kind.REQUEST and median_us > 0
-    return is_major, rank, size, sum(figures.errors for figures in later), is_request, median_us
+    waits_us = (row.phases[change.phase].max_us or 0 for change in row.changes if change.measure is Measure.WAITS)
+    return (
+        is_major,
+        rank,
+        size,
+        max(waits_us, default=0),
+        sum(figures.errors for figures in later),
+        is_request,
+        median_us,
+    )
 
 
 class _Comparison:
