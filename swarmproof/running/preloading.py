@@ -21,7 +21,6 @@ def preload_conclusion(is_idle: Callable[[], bool]) -> None:
     """Import the conclusion, and prepare its report for as long as `is_idle()`: the load must not be disturbed."""
     with without_collections():
         import_module("swarmproof.report.conclusion")
-        import_module("swarmproof.records.measurements.hlog")
         templates = import_module("swarmproof.report.pages.page").TEMPLATES
         for name in _TEMPLATES:
             if is_idle():
