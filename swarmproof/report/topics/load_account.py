@@ -98,6 +98,8 @@ def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:
         users = f"{asked} asked for, {started} started, {finished} finished, {gave_up} gave up"
         users += f", {idle} idled, {rowless} got no row"
         yield "users", f"{name}: {users}; tasks: {tasks}; requests: {succeeded} succeeded, {failed} failed"
+    if contents.latency is not None and (others := contents.latency.evidence.load.unattributed):
+        yield "users", f"reported outside any user, as by a client's thread: requests: {count(others)} succeeded"
     for name, counts in _outcomes(contents.info.load).items():
         yield (
             "tasks",
