@@ -86,6 +86,10 @@ def test_all_outputs_show_the_same_outage(run: RunDirectory, source: str, fails:
     assert report["faults"][0]["outages"] == [pytest.approx([begin, end])]
     assert json.loads(json.dumps(page["faults"][0]["outages"])) == report["faults"][0]["outages"]
     (series,) = report["series"].values()
+    for column in ("p50", "p99"):  # the report leaves out those of too few requests
+        assert all(
+            ms in (live_ms, None) for ms, live_ms in zip(series.pop(column), page["series"][column], strict=True)
+        )
     assert {column: page["series"][column] for column in series} == series
 
 
