@@ -230,7 +230,8 @@ class _Writer:
                 return self._because("too late", problem)
             text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
             if (users := users_of(self._contents)) and users.unserved:
-                return text if problem.kind == UNSERVED_USERS else f"{text}; {describe_users(users)}"
+                is_stated = problem.kind == UNSERVED_USERS and problem.sentence not in text
+                return describe_users(users) if is_stated else f"{text}; {describe_users(users)}"
             # The problem may be that of a service which the requests do not need.
             return (
                 f"{text}, although {measured}" if measured and self._stored.check("liveness").verdict == VALID else text

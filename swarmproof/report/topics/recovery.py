@@ -8,7 +8,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
-from swarmproof.judge.outages.recovery import RecoveryTime, UserRecovery
+from swarmproof.judge.outages.recovery import PRECISE_S, RecoveryTime, UserRecovery
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import at_most, count, some
@@ -87,8 +87,13 @@ def recovery_text(contents: Contents) -> str:
     if not (users and users.affected and (requests or users.unserved)):
         return requests
     text = describe_users(users) + f", in the worst of {some(len(faults), 'fault')}" * (len(faults) > 1)
-    if time.after_s and (time.first_after_s or abs(time.after_s - (users.after_s or 0)) > _RANGE_S):
+    after_s, served_s = time.after_s or 0, users.after_s or 0
+    if time.first_after_s or after_s > served_s + PRECISE_S:
         return f"{text}; {requests}"
+    if after_s and served_s > after_s and at_most(served_s) != at_most(after_s):
+        # The headline and the limit have the shorter time.
+        waits = "timeouts" if time.timed_out_s > after_s else "waits"
+        text += f" (requests worked again after {at_most(after_s)}; the rest is the users' own {waits})"
     return text + _too_rare(time)
 
 

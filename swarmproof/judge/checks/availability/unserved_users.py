@@ -69,7 +69,7 @@ def _symptom(users: UnservedUsers, name: str) -> tuple[str, str]:
         return f"got redirects from {name} to {row.destination}", step
     if row.kind is InterruptionKind.PUSH:
         step = f"see in the server's log why it stopped pushing to them, and subscribe in on_connect; {tolerate}"
-        return f"got no more {name}", step
+        return f"no longer received '{name}'", step
     if row.kind is InterruptionKind.WAIT:
         return f"kept waiting for {name}", "see in the server's log why these requests hang, or give them a timeout"
     if users.have_given_up or not row.failures:
