@@ -12,7 +12,7 @@ from swarmproof.core.yielding import give_way, interruptible, interruptible_sort
 from swarmproof.judge.outages import old_seconds
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.long_polls import polling_time_s
+from swarmproof.judge.outages.long_polls import polling_time_s, unseen_polling_time_s
 from swarmproof.judge.outages.message_ages import bursts_without_ages
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.judge.stall_discount import StallDiscount
@@ -151,7 +151,7 @@ class Availability(Timeline):
         self.blur_s = 0.0 if latency.has_bursts or history else old_seconds.BLUR_S
         #: By name, for how long the server holds a long poll.
         self.polls_s: dict[str, float] = {}
-        successes, others = self._read(names, history, usual_until)
+        successes, others = self._read(names, history, usual_until or (int(min(faults_s)) if faults_s else None))
         if cutoff_s < math.inf:
             successes = [burst for burst in successes if burst[0] <= cutoff_s]
         self.usual_until = usual_until or int(successes[0][0] if successes else self.begin_s) + 2
@@ -333,8 +333,7 @@ class Availability(Timeline):
                 if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
                     others.append(burst)
             if latency.has_bursts and name not in latency.evidence.intervals:
-                usual = begin_s, usual_until or begin_s + STALL_FACTOR * HANGS_S
-                others[earlier:] = self._without_polling(name, others[earlier:], usual)
+                others[earlier:] = self._without_polling(name, others[earlier:], begin_s, usual_until)
             # A send succeeds whether or not the server is alive, so it must not outweigh requests that fail.
             is_timed = latency.histogram(name).total
             successes += [send for send in sends if not (is_timed and int(send[0]) in failing)]
@@ -342,10 +341,16 @@ class Availability(Timeline):
                 coalesced = len(successes := _coalesced(successes))
         return interruptible_sort(successes), others
 
-    def _without_polling(self, name: str, bursts: list[Burst], usual: tuple[float, float]) -> list[Burst]:
+    def _without_polling(self, name: str, bursts: list[Burst], begin_s: float, usual_until: int | None) -> list[Burst]:
         """Leave out the waits of a long poll, and date its failures when they occurred."""
         long = [burst for burst in interruptible(bursts) if _took_s(burst) >= HANGS_S]
-        if not long or not (held_s := polling_time_s(long, self.latency.outcomes(name)[OK], usual, self.end_s)):
+        if not long:
+            return bursts
+        usual = begin_s, usual_until or begin_s + STALL_FACTOR * HANGS_S
+        held_s = polling_time_s(long, self.latency.outcomes(name)[OK], usual, self.end_s)
+        if usual_until:
+            held_s = max(held_s, unseen_polling_time_s(long, self.latency.outcomes(name, None, usual_until)[OK], usual))
+        if not held_s:
             return bursts
         self.polls_s[name] = limit_s = held_s + STALLED_S
         broken = (burst for burst in bursts if burst.ending in _FAILING and _took_s(burst) <= limit_s)

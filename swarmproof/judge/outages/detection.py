@@ -225,7 +225,8 @@ class Impact:
         if self.fault.kind not in IN_TURN:
             ends_s = (outage.end_s for outage in self.outages.values())
             most_s = max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s
-        return round(max([most_s, *(user_s for _, user_s in self.user_bounds_s.values())]), 4)
+        most_s = max([most_s, *(user_s for _, user_s in self.user_bounds_s.values())])
+        return round(most_s, 4) if most_s < math.inf else None
 
     @property
     def outage_at_least_s(self) -> float:

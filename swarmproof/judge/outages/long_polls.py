@@ -9,6 +9,7 @@ from typing import Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.bursts import GAP_NS, Burst, Ending
 
 #: With a smaller share of long replies, a name is quick and has a slow tail.
@@ -30,7 +31,20 @@ def polling_time_s(long: Sequence[Burst], successes: float, usual: tuple[float, 
         return 0.0
     timeouts = [longer for shorter, longer in pairwise(answered) if _is_timeout(shorter, longer)]
     held_s = max(map(_took_s, [answered[(len(answered) - 1) // 2], *timeouts]))
-    return max((_took_s(burst) for burst in answered if burst.last_ended_s < usual[1]), default=held_s)
+    # The baseline shows the timeout, unless it ended with polls that had waited for longer than its answered ones.
+    early_s = max((_took_s(burst) for burst in answered if burst.last_ended_s < usual[1]), default=0.0)
+    was_cut = any(burst.first_sent_s + early_s < usual[1] <= burst.last_ended_s for burst in long)
+    return early_s if early_s and not was_cut else max(early_s, held_s)
+
+
+def unseen_polling_time_s(long: Sequence[Burst], successes: float, usual: tuple[float, float]) -> float:
+    """The same for polls that a fault broke at the end of `usual`, before any had been held to its timeout."""
+    fault_s = usual[1]
+    answered_s = max((_took_s(burst) for burst in long if burst.last_ended_s < fault_s), default=0.0)
+    held = [burst for burst in long if burst.first_sent_s + answered_s < fault_s <= burst.last_ended_s]
+    if sum(burst.requests for burst in held) < _LEAST_SHARE * successes or not _fills(held, *usual):
+        return 0.0
+    return STALL_FACTOR * (fault_s - min(burst.first_sent_s for burst in held))
 
 
 def _is_timeout(shorter: Burst, longer: Burst) -> bool:

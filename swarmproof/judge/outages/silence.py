@@ -105,7 +105,8 @@ class Demand:
         """Return a gap of the names `members` as a silence; None if it is ordinary. Faults began at `faults_s`."""
         is_with_fault = any(abs(gap.after - int(at_s)) <= 1 for at_s in faults_s)
         is_busy, meanwhile = gap.missing >= MISSING_REQUESTS, self._meanwhile(members, gap)
-        if not (meanwhile or is_with_fault) and self._nobody_missed(name, members, gap):
+        spans_fault = any(gap.after < at_s < gap.before for at_s in faults_s)  # which explains what happened meanwhile
+        if not is_with_fault and (spans_fault or not meanwhile) and self._nobody_missed(name, members, gap):
             return None
         if is_with_fault and not gap.is_final and self._was_overdue(name, gap):
             return None  # the users' interruptions have its exact times

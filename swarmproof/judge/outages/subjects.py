@@ -7,7 +7,7 @@ from functools import cached_property, partial
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.holding import only_holds
+from swarmproof.judge.holding import only_holds, succeeded_only_at_start
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
@@ -59,8 +59,10 @@ class Requests:
         self.subjects = _subjects(latency, ordinary)
         asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
         self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
-        if all(map(self.counts_only_failures, self._answered)):  # the users only listen
-            self._answered = []
+        if evidence.intervals and all(
+            self.counts_only_failures(name) or _is_login(latency, name) for name in self._answered
+        ):
+            self._answered = []  # the users only listen, so their pushes show whether the server works
 
     @cached_property
     def interruptions(self) -> list[Interruption]:
@@ -137,6 +139,11 @@ def in_words(subject: str) -> str:
     if subject.endswith(RARE_NAMES):
         return f"the group of rare {subject.removesuffix(RARE_NAMES)}requests"
     return "the service" if subject == ALL_NAMES else subject
+
+
+def _is_login(latency: LatencyStore, name: str) -> bool:
+    senders = [account for account in latency.evidence.load.classes.values() if name in account.requests]
+    return bool(senders) and all(succeeded_only_at_start(account, name) for account in senders)
 
 
 def _is_setup(latency: LatencyStore, name: str) -> bool:

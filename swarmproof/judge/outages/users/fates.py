@@ -88,11 +88,13 @@ class FaultWindow:
             return None
         if row.resumed_s is not None:
             return Fate(row, Outcome.SERVED, row.resumed_s, denied_s)
-        return Fate(row, Outcome.UNSERVED if self._has_given_up(row) else Outcome.UNTRIED, denied_s=denied_s)
+        return Fate(
+            row, Outcome.UNSERVED if self._has_given_up(row, background) else Outcome.UNTRIED, denied_s=denied_s
+        )
 
     def _met_the_fault(self, row: Interruption, background: Background) -> bool:
         """A user that slept through the fault meets it with its next request, as when it was logged out."""
-        if background.is_clean or self._has_given_up(row):
+        if background.is_clean or self._has_given_up(row, background):
             return min(row.first_s, row.served_s or row.first_s) <= self.over_s
         periods = (period for outage in self.impact.outages.values() for period in outage.periods)
         return any(begin_s <= row.last_s and row.first_s <= end_s for begin_s, end_s in periods)
@@ -125,13 +127,15 @@ class FaultWindow:
         is_clear = attempts >= MIN_FAILURES or any(self._met_the_fault(row, background) for row in late)
         return rows[0].kind is InterruptionKind.REDIRECT and is_clear and not background.is_chance(attempts, 1)
 
-    def _has_given_up(self, row: Interruption) -> bool:
+    def _has_given_up(self, row: Interruption, background: Background) -> bool:
         """Whether users that had been served stopped, idled or were stuck after their last failure."""
         if row.served_s is None or row.resumed_s is not None:
             return False
         if row.ending is InterruptionEnd.STOPPED:
             return True
         if self._has_left(row) and row.end_s < self.impact.deadline_s:
+            return False
+        if row.activity is Activity.BUSY and background.was_pending:
             return False
         # A request that is still unanswered has a row of its own.
         patience_s = {Activity.IDLE: RELAPSE_S, Activity.BUSY: self.impact.bound_s}.get(row.activity)
@@ -172,7 +176,9 @@ class FaultWindow:
     def _was_regular(self, row: Interruption, background: Background) -> bool:
         """Whether its users could expect the reply or push that they did not get."""
         if row.kind is InterruptionKind.SILENCE:  # regular pushes have rows of their own
-            return self._requests.latency.evidence.role_of(row.name) is not Role.PUSH
+            evidence = self._requests.latency.evidence
+            has_listened = evidence.role_of(row.name) is Role.PUSH or row.name in evidence.streams.by_name
+            return row.activity is Activity.IDLE or not (has_listened or background.was_pending)
         if row.kind is InterruptionKind.PUSH and row.has_relapsed:
             # It consists of several gaps, each of which may be ordinary for other users.
             return not background.is_ordinary_pause(STALL_FACTOR * max(HANGS_S, STALL_FACTOR * row.usual_s))

@@ -225,3 +225,48 @@ def test_one_time_work_does_not_fall_silent():
         yield from user.idle()
 
     assert not Crowd(script, users=2, faults=()).case().unplanned_outages
+
+
+@seeds
+@pytest.mark.parametrize("lengths_s", [[30], [4, 30], [0.02, 0.02, 4, 30]], ids=str)
+@pytest.mark.parametrize("end_s", [30, 60])
+def test_users_in_a_long_poll_are_not_unserved(lengths_s, end_s, seed):
+    def script(user):
+        yield from user.request("GET /sync")
+        while True:
+            takes_s = user.crowd.rng.choice(lengths_s)
+            fails = user.now_s < 12 and user.now_s + takes_s > 10
+            yield from user.request(
+                "GET /sync", fails=fails, takes_s=max(10.01 - user.now_s, 0.005) if fails else takes_s
+            )
+            yield 0.5 * fails
+
+    (impact,) = Crowd(script, seed=seed, end_s=end_s).case().impacts
+    assert not impact.unserved
+    assert impact.recovery_at_least_s < 2.5
+
+
+@pytest.mark.parametrize("times_s", [(), (3,), (3, 30), (2, 9, 25)], ids=str)
+def test_quiet_subscribers_beside_callers_stay_valid(times_s):
+    def subscriber(user):
+        yield from user.connect()
+        for second in itertools.count():
+            if user.crowd.is_down:
+                yield from user.connect()
+            if second in times_s:
+                user.push()
+            yield 1
+
+    *verdicts, users = judged(Crowd(lambda user: subscriber(user) if user.number % 2 else shopper()(user)))
+    assert (verdicts, users.unserved) == ([VALID, VALID], 0)
+
+
+def test_listeners_with_a_login_recover_and_end_the_load():
+    def script(user):
+        user.crowd.account.start_requests.add(CALL)
+        user.crowd.account.started += 1
+        yield from user.request(CALL)
+        yield from listener()(user)
+
+    case = Crowd(script, users=6, end_s=30).case(recovery="< 3s")
+    assert (thresholds.check(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
