@@ -524,6 +524,9 @@ ELSEWHERE = {
     'pip install "git+${SWARMPROOF_GIT_URL:?}"': "tests/documents/test_workflows.py",
     "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
     "ENGINE_DIR=/tmp/engine .ci/containers tests/systems/compose/test_shop.py -k lost-orders": "a CI job of its own",
+    "WINDOWS_DIR=/tmp/windows .ci/windows -k ctrl_c": "a CI job of its own",
+    "pip install . pytest pytest-timeout": "downloads; .ci/windows installs the same",
+    "python -m pytest -c tests/platforms/standalone.ini tests/platforms": ".ci/windows runs it",
     "FIELD_DIR=/tmp/field .ci/field chroma nvim-ledger-loss": "a CI job of its own",
     "swarmproof run postgres-async": "a minute; shorter: tests/end_to_end/test_postgres.py::"
     "test_a_failover_loses_writes_unless_a_replica_has_to_have_them",

@@ -1,5 +1,6 @@
 """A user's folder, and commands in it. It takes the place of tests/support/real_runs.py, which needs Linux."""
 
+import ctypes
 import json
 import os
 import shutil
@@ -18,6 +19,7 @@ import psutil
 from tests.platforms.servers import LOOPBACK, Servers
 
 IS_WINDOWS = sys.platform == "win32"
+IS_WINE = IS_WINDOWS and hasattr(ctypes.WinDLL("ntdll"), "wine_get_version")
 CAP_S = 240
 #: The encoding of redirected output on Windows in western Europe. It has "ü", but not "注".
 CODE_PAGE = "cp1252"

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.platforms.project import CAP_S, ENDLESS, IS_WINDOWS, RUN, Project, free_port
+from tests.platforms.project import CAP_S, ENDLESS, IS_WINDOWS, IS_WINE, RUN, Project, free_port
 
 pytestmark = pytest.mark.extended
 
@@ -125,7 +125,14 @@ def test_ctrl_c_gives_a_verdict(project: Project, workers: int) -> None:
     assert (ledger["acknowledged"], ledger["lost"]) == (project.servers.served["order"], len(project.servers.lost))
 
 
-@pytest.mark.parametrize("end", ["terminate", "kill", "kill the caller"])
+@pytest.mark.parametrize(
+    "end",
+    [
+        pytest.param("terminate", marks=pytest.mark.skipif(IS_WINE, reason="Wine 8 has no Ctrl-Break")),
+        "kill",
+        "kill the caller",
+    ],
+)
 def test_nothing_outlives_a_run(project: Project, end: str) -> None:
     project.env["ENDLESS"] = "1"
     program = project.python("-c", CALLER) if end == "kill the caller" else project.start(*ENDLESS)
