@@ -45,7 +45,7 @@ class JsonCallClient(MethodClient):
         self._result_class: type[Any] = Reply
 
     def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[Any, bytes]:
-        """Return the id as the reply will name it, and the text. Raises TypeError or LocalProtocolError."""
+        """Return the id as in the reply, and the text. Raises TypeError, ValueError or LocalProtocolError."""
         raise NotImplementedError
 
     def call(
@@ -72,7 +72,7 @@ class JsonCallClient(MethodClient):
         ):
             try:
                 request_id, text = self._encode_call(connection.next_id(), method, params)
-            except (TypeError, LocalProtocolError):
+            except (TypeError, ValueError, LocalProtocolError):
                 pass  # the general path converts these params, or records the error
         if text is None:
             return MethodClient.call(

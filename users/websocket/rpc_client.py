@@ -17,7 +17,7 @@ from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer, RpcResult
-from swarmproof.protocols.json_text import dump_json
+from swarmproof.protocols.json_text import dump_json, load_json
 from swarmproof.protocols.rpc import (
     INTERNAL_ERROR,
     METHOD_NOT_FOUND,
@@ -61,6 +61,8 @@ class WebSocketRpcClient(JsonCallClient):
         self.recording.compares_replies = type(self) is WebSocketRpcClient  # a subclass may check less
         self.has_fast_path &= type(self) is WebSocketRpcClient  # or replace a step that this skips
         self._result_class = RpcResult
+        #: Filling a dict is cheaper than building one.
+        self._message: Any = load_json(encode_request_bytes("", "", {}, self.dialect))
         self.recording.explain = SilenceHint(self, "--dialect")
 
     # -- calls, in addition to `call` and `notify` -----------------------------------------------------------------
@@ -121,7 +123,12 @@ class WebSocketRpcClient(JsonCallClient):
 
     def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[str, bytes]:
         wire_id = request_id.to_bytes(8).hex()
-        text = encode_request_bytes(wire_id, method, params, self.dialect)
+        if type(params) is dict or type(params) is list:  # the dialects differ for any other
+            message = self._message
+            message["id"], message["method"], message["params"] = wire_id, method, params
+            text = dump_json(message)
+        else:
+            text = encode_request_bytes(wire_id, method, params, self.dialect)
         if SENT.is_on:
             SENT.note_data((method, params))
         session: Any = self.connection.session

@@ -1,14 +1,16 @@
 """The session of a `WebSocketRpcUser`: that of the other RPC users, with the reference server's stricter rules."""
 
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, ReferenceRpcCodec, RpcAnswer, RpcResult
-from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.rpc import Dialect
+from swarmproof.protocols.json_text import load_json
+from swarmproof.protocols.rpc import Dialect, RpcReply
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
+
+_new_tuple: Final = tuple.__new__
 
 
 class RpcSession(WebSocketRpcSession):
@@ -20,17 +22,24 @@ class RpcSession(WebSocketRpcSession):
     lacks_methods = False
 
     def __init__(self, endpoint: Endpoint, dialect: Dialect, seen: DialectsSeen | None = None) -> None:
-        super().__init__(endpoint, ReferenceRpcCodec(dialect, seen or DialectsSeen()))
+        self._seen = seen or DialectsSeen()
+        super().__init__(endpoint, ReferenceRpcCodec(dialect, self._seen))
+        self._is_jsonrpc = dialect == "jsonrpc"
 
     def read_single_reply(self, data: bytes) -> RpcResult | None:
-        # A subclass may want to see the bytes.
-        if type(self) is not RpcSession or (text := self.only_message(data)) is None:
+        """Take a result with exactly the dialect's members. The codec reads the first one, and all of a subclass."""
+        if not self._seen.chosen or type(self) is not RpcSession or (text := self.only_message(data)) is None:
             return None
         try:
-            answer: Any = self.codec.decode(text, True)
-        except RemoteProtocolError:
-            return None
-        return answer if type(answer) is RpcResult else None
+            message: Any = load_json(text, True)
+            request_id, is_jsonrpc = message["id"], self._is_jsonrpc
+            is_of_dialect = message["jsonrpc"] == "2.0" if is_jsonrpc else message["error"] is None
+            if is_of_dialect and len(message) == 3 and type(request_id) is str:
+                reply = _new_tuple(RpcReply, (request_id, message["result"], None, is_jsonrpc))
+                return _new_tuple(RpcResult, (request_id, reply, None, text.decode()))
+        except (ValueError, LookupError, TypeError):
+            pass
+        return None
 
     def notice(self, reply: Any) -> str | None:
         is_mismatch = isinstance(reply, RpcAnswer) and isinstance(reply.fault, OtherDialect)
