@@ -7,7 +7,7 @@ import sys
 import psutil
 import pytest
 
-from swarmproof.records.run.load_kinds import DIFFERENT_SCRIPT
+from swarmproof.records.run.load_kinds import DIFFERENT_SCRIPT, MISSING_VARIABLE
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.runtime.sockets.ports import is_free
 from tests.load.fleet.joining.machines import KEY, WITHIN_S
@@ -186,3 +186,11 @@ def test_a_built_in_scenario_runs_from_the_installation_of_the_worker(machines, 
     code = machines.start("master", command, key).wait(WITHIN_S)
     assert (code, worker.wait(WITHIN_S)) == (0, 0)
     assert "joins, but" not in worker.log()
+
+
+@pytest.mark.extended
+def test_without_a_key_a_variable_of_the_plan_is_missing(machines):
+    machines.start("worker", f"swarmproof worker {machines.address}")
+    run = finish(machines, start_run(machines, "'/' + os.getenv('SHELF', 'floor')"), "/floor", code=2)
+    observed = {(found["kind"], found["subject"]) for found in run.read_json("verdict.json")["observations"]}
+    assert (MISSING_VARIABLE, "SHELF") in observed
