@@ -1,4 +1,4 @@
-"""The base of PostgreSQL clusters. The load uses an unprivileged role; all others need a random password."""
+"""The base of PostgreSQL clusters. The load's role owns the database; the superuser has a random password."""
 
 import contextlib
 import secrets
@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.systems.postgres import QUERY_URL
-from swarmproof.systems.postgres.node import PostgresMember
+from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK
@@ -51,6 +51,17 @@ ACCESS: Final = (
     f"host  all          all         {LOOPBACK}/32  scram-sha-256",
     f"host  replication  all         {LOOPBACK}/32  scram-sha-256",
 )
+
+# Any local account can log in as ROLE, so it must not be a superuser, who can run programs as the server's account.
+_OWNERSHIP: Final = (
+    f"alter role {ROLE} createdb",
+    f"alter database postgres owner to {ROLE}",
+    f"alter schema public owner to {ROLE}",
+    # Overrides a search path that the owner sets for the database, which could hide the catalog's functions.
+    f"alter role {ADMINISTRATOR} set search_path to public",
+)
+# Before PostgreSQL 16, a role with CREATEROLE can grant itself pg_execute_server_program.
+_HAS_SAFE_CREATEROLE: Final = "select current_setting('server_version_num')::int >= 160000"
 
 # Written and flushed at once, whoever else would have to have it.
 _WHOLE_RECORD: Final = (
@@ -145,7 +156,9 @@ class PostgresCluster(StoreTarget):
         """Errors: TargetNotReady when not even this is acknowledged."""
         try:
             leader.ask(f"create role {ROLE} login in role pg_monitor", FIRST_WRITE_WITHIN_S)
-            leader.ask(f"grant create on schema public to {ROLE}", FIRST_WRITE_WITHIN_S)
+            leader.ask("; ".join(_OWNERSHIP), FIRST_WRITE_WITHIN_S)
+            if leader.ask(_HAS_SAFE_CREATEROLE, FIRST_WRITE_WITHIN_S):
+                leader.ask(f"alter role {ROLE} createrole", FIRST_WRITE_WITHIN_S)
             with connected(PostgresStore(), Node(1, LOOPBACK, leader.port, FIRST_WRITE_WITHIN_S, ROLE)) as store:
                 store.prepare()
         except Exception as error:

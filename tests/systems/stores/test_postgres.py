@@ -252,7 +252,7 @@ def test_the_target_gives_its_settings_to_the_server_as_they_are_written(server:
     assert found == [PREFIX, "off", "1MB"]
 
 
-def test_the_load_may_do_nothing_but_keep_its_table(connect: Connect, server: PostgresMember) -> None:
+def test_the_load_is_no_superuser(connect: Connect, server: PostgresMember) -> None:
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         connect().connection.execute(f"copy {TABLE} to program 'cat'")
     with pytest.raises(psycopg.OperationalError, match="no password supplied"):

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import psutil
+import psycopg
 import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
@@ -359,3 +360,28 @@ def test_the_status_shows_a_commit_before_it_is_flushed(make: Make) -> None:
         before = connection.node_status()
         assert connection.call(KvRequest(APPEND, "k", "a")).result == OK
         assert connection.node_status().commits > before.commits
+
+
+@pytest.mark.further
+def test_an_application_owns_its_database_but_is_no_superuser(make: Make) -> None:
+    target = make(2, synchronous_standby_names="ANY 1 (n2)", synchronous_commit="remote_apply")
+    target.start()
+    with psycopg.connect(target.references()["url"], autocommit=True) as application:
+        allowed = [
+            "create extension pgcrypto",
+            "create schema shop",
+            "create table shop.orders as select gen_random_bytes(4)",
+            "comment on schema public is 'migrated'",
+            "alter database postgres set search_path to shop, pg_catalog",
+            "create database shadow",
+        ]
+        refused = ["create extension file_fdw", "grant pg_execute_server_program to swarmproof"]
+        (allowed if application.info.server_version >= 160000 else refused).append("create role reader")
+        for statement in allowed:
+            application.execute(statement)
+        for statement in refused:
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                application.execute(statement)
+    for member in target.members:
+        assert member.ask("select count(*) from shop.orders") == 1
+        assert member.ask("show search_path") == "public"
