@@ -9,7 +9,9 @@ import pytest
 
 from tests.platforms.project import RUN, Project, free_port
 
-LINUX, WINDOWS = [sys.executable], ["wine", os.environ["WINDOWS_PYTHON"]]
+LINUX = [sys.executable]
+#: Python under Wine cannot use a file of Linux as a standard stream.
+WINDOWS = ["bash", "-o", "pipefail", "-c", 'wine "$0" "$@" 2>&1 | cat', os.environ["WINDOWS_PYTHON"]]
 
 
 @pytest.mark.parametrize(
