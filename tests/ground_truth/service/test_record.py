@@ -17,6 +17,8 @@ SCRIPT = Path(__file__).with_name("users.py")
 BY_PAGE = {"Order": "failure", "Private": "redirect", "Slow": "wait", "Events": "push"}
 KINDS = {client + page: kind for client in ("Ours", "Fast", "Stock") for page, kind in BY_PAGE.items()}
 KINDS |= {"Nested": "failure", "Visitor": "failure", "Caller": "failure", "Subscriber": "push"}
+#: A worker may learn of the end of one class's load before that of the others.
+UNENDED = {InterruptionEnd.OPEN, InterruptionEnd.EXCUSED}
 #: Two of each class without a `Load`.
 USERS = 2 * (len(KINDS) + 1)
 
@@ -50,7 +52,7 @@ def test_the_record_agrees_with_the_servers_log(tmp_path, heals, workers):
         rows = [row for row in rows if row.kind == kind and row.first_s < second - 1]
         assert sum(row.users for row in rows) == victims, name
         assert (account.unserved[second], account.active_users) == (victims, 2), name
-        assert {row.ending for row in rows} == {InterruptionEnd.SERVED if heals else InterruptionEnd.OPEN}, name
+        assert {row.ending for row in rows} <= ({InterruptionEnd.SERVED} if heals else UNENDED), name
         assert all(row.was_regular and row.served_s < row.noticed_s for row in rows), name
         assert min(row.noticed_s for row in rows) >= refused[0], name
         assert max(row.end_s for row in rows) >= broken_s, name

@@ -1,8 +1,18 @@
 """Redirects to an unrelated page. Clients count them as successes, although that page may be a login or an error."""
 
 import functools
-from typing import Any
+import re
+from typing import Any, Final
 from urllib.parse import urljoin, urlsplit
+
+#: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
+_PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)
+
+
+def paths_of(asked: str, reached: str) -> list[str]:
+    if (first := _PLAIN.match(asked)) and (last := _PLAIN.match(reached)):
+        return [first[1], last[1]]
+    return [urlsplit(url).path.partition(";")[0] for url in (asked, urljoin(asked, reached))]
 
 
 @functools.lru_cache(maxsize=1024)
@@ -13,8 +23,10 @@ def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
     unless the page was to be read, what contains it (`/shop`).
     """
     try:
-        paths = [urlsplit(url).path.partition(";")[0] for url in (asked, urljoin(asked, reached))]
+        paths = paths_of(asked, reached)
     except ValueError:
+        return ""
+    if (page := paths[0].rpartition("/")[2]) and page == paths[1].rpartition("/")[2]:
         return ""
     first, last = ([part.partition(".")[0] for part in path.split("/") if part] for path in paths)
     is_object = len(last) > 1 and last[:-1] in (first, first[:-1]) and last[-1].isdigit()
