@@ -9,7 +9,7 @@ from pydantic import BeforeValidator, Field, PrivateAttr, field_validator, model
 
 from swarmproof.systems.command.cluster import CommandCluster
 from swarmproof.systems.command.files import Template, check_use, read_templates
-from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, listed_ports, port_keys
+from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, has_list, listed_ports, port_keys
 from swarmproof.systems.command.placeholders import instance_names, uses_own_port
 from swarmproof.systems.command.readiness import RUNNING, is_own_probe
 from swarmproof.systems.command.steps import STEP_WITHIN_S
@@ -78,6 +78,8 @@ class CommandTable(DataTable):
             for key in ("init", "init_within", "leader", "leader_within"):
                 if getattr(self, key) != type(self).model_fields[key].default:
                     raise ValueError(f"`{key}` applies to a cluster; add `nodes`, such as nodes = 3")
+            if has_list(self.host or ""):  # in the other keys, such braces may be meant for the program
+                raise ValueError("`host` lists the nodes of a cluster; add `nodes`, or write 127.0.0.1:{port} instead")
         elif self.instances is not None:
             raise ValueError("use `nodes` for a cluster or `instances` for independent copies, not both")
         else:

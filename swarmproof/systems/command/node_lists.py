@@ -33,6 +33,10 @@ def expand_lists(text: str, lists: Mapping[str, Sequence[Mapping[str, str]]], qu
     return _LIST.sub(replace, text)
 
 
+def has_list(text: str) -> bool:
+    return any(found["list"] for found in _LIST.finditer(text))
+
+
 def port_keys(texts: Sequence[str]) -> set[str]:
     """Which of `port`, `port2` ... these texts use."""
     return {key for text in texts for key in _KEY.findall(text) if _PORT.fullmatch(key)}

@@ -167,3 +167,12 @@ def test_a_run_passes_the_braces_on_and_prints_the_warning(tmp_path: Path) -> No
     assert (tmp_path / "received").read_text() == ":{env.PORT} {request.url} {web.name}"
     assert done.stderr.count("warning: plan.toml, line ") == 2
     assert "ended_by_script" not in (tmp_path / "runs/latest/run.json").read_text()
+
+
+@pytest.mark.parametrize("more", ["", "instances = 2"])
+@pytest.mark.parametrize("host", ["ws://{nodes}", "{nodes:ws://{host}:{port}}"])
+def test_only_the_host_of_a_cluster_can_list_nodes(host: str, more: str) -> None:
+    with pytest.raises(PlanError, match="`nodes`"):
+        plan(f'host = "{host}"\n{more}')
+    assert plan(f'host = "{host}"\nnodes = 2').target[1].cluster_size == 2
+    assert plan(f'host = "ws://127.0.0.1:{{port}}"\n{more}').target[1].cluster_size is None
