@@ -117,7 +117,7 @@ class ProtocolUser(User):
         try:
             self.depth = options.value(environment.parsed_options, "depth")
             open_load.check_options(environment.parsed_options)
-            self.configure(environment.parsed_options)
+            self.__configure(environment.parsed_options)
             self.client = self.__first_client(self.target(environment))
             if options.value(environment.parsed_options, "engine"):
                 self.engine_connection = self._make_engine_connection()
@@ -173,12 +173,22 @@ class ProtocolUser(User):
         computed = self.__compute_host
         return str(computed() if callable(computed) else computed)
 
+    def __configure(self, parsed_options: Any) -> None:
+        """Call `configure`, and refuse a script's task or helper that has replaced this hook by accident."""
+        if not hasattr(self.configure, "locust_task_weight"):
+            try:
+                return self.configure(parsed_options)
+            except TypeError as error:
+                if _is_from_callee(error):
+                    raise
+        raise OptionMistake(f"{type(self).__name__}.configure replaces a method of swarmproof: rename it")
+
     def __first_client(self, target: Host) -> Any:
         """Call `_make_client`, and refuse a script's helper that has replaced this hook by accident."""
         try:
             client: Any = self._make_client(target)
         except TypeError as error:
-            if error.__traceback__ and error.__traceback__.tb_next:  # raised inside the method, not by its signature
+            if _is_from_callee(error):
                 raise
         else:
             if isinstance(client, BaseClient) or hasattr(client, "recording"):  # an HTTP session is no BaseClient
@@ -451,3 +461,8 @@ def release_frozen_users(environment: Any, **_: Any) -> None:
     """The garbage collector may have the users of the test that has ended."""
     if freezer := vars(environment).pop("ramp_up_freezer", None):
         freezer.close()
+
+
+def _is_from_callee(error: TypeError) -> bool:
+    """Whether it was raised inside the called method, and not by its signature."""
+    return bool(error.__traceback__ and error.__traceback__.tb_next)

@@ -4,6 +4,7 @@ from typing import Any
 
 import gevent
 import pytest
+from locust import task
 
 from swarmproof import FastHttpUser
 from tests.load.in_process import in_process
@@ -40,3 +41,14 @@ def test_a_helper_that_replaces_the_client_is_refused(base: Any, method: Any, is
             gevent.sleep(0)
             running.kill()
             running.get()  # raises if the refusal could not be reported
+
+
+@pytest.mark.parametrize(
+    ("method", "is_refused"),
+    [(lambda _: None, True), (task(lambda _, _size=1: None), True), (Small.configure, False)],
+)
+def test_a_task_or_helper_named_configure_is_refused(method: Any, is_refused: bool) -> None:
+    script: Any = type(Small)("Script", (Small,), {"configure": method})
+    with serving(Node()) as host, in_process(Small, host) as (user, _):
+        other = script(user.environment)
+        assert ("Script.configure" in other.mistake) == (other.client is None) == is_refused
