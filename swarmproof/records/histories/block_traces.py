@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.message import Message
 from swarmproof.protocols.grpc import Code
 from swarmproof.records.storage.streams import HistoryError
-from swarmproof.records.tracking.call_outcomes import Answer, Delivery
+from swarmproof.records.tracking.call_outcomes import READING, Answer, Delivery
 
 #: The status of a gRPC call if the server sent OK. Other codes follow that, clear of HTTP's statuses.
 GRPC_OK: Final = 1000
@@ -147,10 +147,17 @@ class BlockTrace(NamedTuple):
             for attempt in self.attempts
         )
 
+    @property
+    def has_only_reads(self) -> bool:
+        """Whether it has attempts, and none has a method that could acknowledge the block."""
+        return bool(self.attempts) and all(attempt.method in READING for attempt in self.attempts)
+
     def advice(self) -> Message:
         """Return the end of a message about an unclear outcome: the attempts, and how the script can make it clear."""
         remedy = "check the response in the block, and call ref.acknowledge(), ref.refuse() or ref.unknown()"
-        if 202 in self.statuses:
+        if self.has_only_reads:
+            remedy = f"{self.attempts[0].method} counts as a read; if it changes data, {remedy}"
+        elif 202 in self.statuses:
             remedy = f'status 202 needs a deadline, such as within="30s"; otherwise {remedy}'
         return Message(f"a block ({str(self) or 'no request was seen in it'})", remedy)
 

@@ -96,3 +96,13 @@ def test_a_missing_edit_is_not_lost_if_another_202_took_effect_late(kind, status
     elif is_late:
         del table["first"]
     assert story.check(table).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("method", "status", "is_offered"), [("GET", 302, True), ("GET", 500, False), ("POST", 302, False)]
+)
+def test_a_delete_link_is_offered_acknowledge(method, status, is_offered):
+    request = BlockTrace([StoredAttempt(method, "/delete", Delivery.ANSWERED, status)]).pack()
+    story = Story().write("kept", "new").write("gone", "new").delete("gone", "info", request=request)
+    (stalled,) = (found for found in story.check({"kept": "new"}).observations if found.kind == STALLED_LEDGER)
+    assert ("acknowledge()" in stalled.next_step) == is_offered

@@ -34,6 +34,8 @@ def advice_for_indeterminate(audit: Audit, example: BlockTrace) -> str:
 
     Only HTTP defines a class of statuses that reject a request. The error code of another protocol can mean anything.
     """
+    if example.has_only_reads and not (example.has_failure or example.exception):
+        return example.advice().next_step
     status = example.attempts[-1].status if example.attempts else None
     is_rejection = status is not None and 400 <= status < 500 and status not in _MISDIRECTED
     if is_rejection or (status == 202 and not (example.has_failure or audit.ledger.within_s)):
