@@ -1,6 +1,7 @@
 """What `swarmproof try` shows of a refused request."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -65,3 +66,9 @@ def test_a_shortened_reply_says_what_it_was(reply, part):
 def test_only_a_new_failure_is_explained(reply, is_shown):
     first, second = (Step("A", "b", [Request(Exchange("login", "7", text, "error 7"))]) for text in ("expired", reply))
     assert (reply in "\n".join(step_lines(second, earlier=[first]))) == is_shown
+
+
+@pytest.mark.parametrize(("rules", "shown"), [(2_000, "down for repairs"), (150_000, "without text")])
+def test_a_page_that_begins_with_styles_does_not_look_empty(rules, shown):
+    page = f"<html><style>{'p {}' * rules}</style><p>down for repairs</p></html>"
+    assert shown in RawExchange("GET", "/", SimpleNamespace(received_body=page.encode, headers={})).reply()

@@ -105,7 +105,8 @@ class RawExchange:
         if len(text) <= chars or (plain := page_text(text)) is text:
             return text
         # Without its markup, the end of the part that was read could come into view, and with it half a secret.
-        return plain.rpartition(" ")[0] if len(text) == _PAGE_CHARS else plain
+        plain = plain.rpartition(" ")[0] if len(text) == _PAGE_CHARS else plain
+        return plain or f"(an HTML page without text in its first {len(text)} characters)"
 
     def _hops(self) -> list[Any]:
         """Return the responses whose requests are known, those that redirected first."""
