@@ -2,12 +2,13 @@
 
 import hashlib
 from contextlib import suppress
+from importlib import resources
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.messages import Script
-from swarmproof.load.fleet.startup.used_files import is_installed, user_modules
+from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE, is_installed, user_modules
 
 
 class ScriptMismatch(NamedTuple):
@@ -29,13 +30,19 @@ def digest_of(file: Path) -> str:
     return ""
 
 
+def is_copy_of_scenario(file: Path) -> bool:
+    """Whether it equals the built-in locustfile of its name, as in a clone beside an installed wheel."""
+    digest = digest_of(Path(str(resources.files(SCENARIOS_PACKAGE))) / file.name)
+    return bool(digest) and digest == digest_of(file)
+
+
 def describe_script(environment: Any, start_folder: Path) -> Script:
     files = locustfiles_of(environment, start_folder)
     known = {file.stem for file in files}
     return Script(
         locustfiles=[[file.name, digest_of(file)] for file in files],
         modules={name: digest_of(file) for name, file in user_modules().items() if name not in known},
-        is_built_in=all(map(is_installed, files)),
+        is_built_in=all(is_installed(file) or is_copy_of_scenario(file) for file in files),
         user_classes=[user.__name__ for user in environment.user_classes],
     )
 

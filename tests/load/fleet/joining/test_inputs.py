@@ -4,13 +4,15 @@ import io
 import stat
 import tempfile
 import zipfile
+from importlib import resources
+from types import SimpleNamespace
 
 import pytest
 
 from swarmproof.core.fleet_key import KEY_VARIABLE, FleetKeyError, fleet_key
 from swarmproof.load.fleet.joining import archive
 from swarmproof.load.fleet.joining.address import MasterAddress
-from swarmproof.load.fleet.joining.scripts import compare_scripts
+from swarmproof.load.fleet.joining.scripts import compare_scripts, describe_script
 from swarmproof.running.launcher.worker_folder import private_folder, remove_abandoned_folders
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import Guard
@@ -89,3 +91,14 @@ def test_scripts_are_compared_by_content(change, is_other_version):
     master |= {"is_built_in": False, "user_classes": ["Buyer"]}
     mismatch = compare_scripts(master, master | change)
     assert (mismatch and mismatch.is_other_version) is is_other_version
+
+
+@pytest.mark.parametrize("edit", ["", "USERS = 1"])
+def test_a_clones_main_job_is_other_code_only_if_it_was_edited(tmp_path, edit):
+    installed = resources.files("swarmproof.locustfiles")
+    (tmp_path / "_main.py").write_text((installed / "_main.py").read_text() + edit)
+    master, worker = (
+        describe_script(SimpleNamespace(parsed_locustfiles=[file], user_classes=[]), tmp_path)
+        for file in (str(installed / "mixed.py"), "_main.py")
+    )
+    assert bool(compare_scripts(master, worker)) == bool(edit)
