@@ -34,6 +34,7 @@ from swarmproof.running.plan.warnings import warnings
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.sockets.ports import claim, free_ports
+from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import TargetTable
 
 DEFAULT_WEB_PORT: Final = 8089
@@ -177,6 +178,13 @@ class ResolvedPlan:
             return resolve(classes, options)
         except LoadError as error:
             raise PlanError(str(error)) from error
+
+    @property
+    def class_users(self) -> int:
+        """The users that `Load`s add to the targets' connection limits. Without such a limit, nothing is imported."""
+        if not any(SYSTEMS[table.kind].limits_connections for table in self.plan.target):
+            return 0
+        return sum(group.max_users for group in self.profile.class_groups)
 
     @property
     def last_deadline_s(self) -> float:

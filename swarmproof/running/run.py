@@ -118,13 +118,13 @@ def _start(
     plan, launch = resolved.plan, resolved.launch
     if launch.may_be_endless and plan.load.run_time is None and not (request.web or resolved.stages_s):
         printer.say("no run time (-t) is given: the load runs until the script ends it or you press Ctrl-C")
+    users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
+    if plan.load.classes or not request.web:  # WEB_USERS leaves room for a script's Loads, without importing it
+        users += resolved.class_users
     directory = request.directory or RunDirectory.create(request.root, request.name)
     printer.say(plan.title or f"running {request.file.name if request.file else request.name}")
     if request.web and resolved.network.isolated:
         _ = resolved.web_port  # choose it now: inside the namespaces, the machine's ports cannot be probed
-    users = max(plan.load.users, WEB_USERS) if request.web else plan.load.users
-    if plan.load.classes or resolved.needs_script_end:  # otherwise this alone would import the script
-        users += sum(group.max_users for group in resolved.profile.class_groups)
     supervisor = Supervisor.for_plan(directory, resolved, printer, users)
     pods = session = None
     try:

@@ -11,6 +11,7 @@ _DRIVERS = "pymysql|mysqldb|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cym
 GALERA = System(
     f"{__name__}.galera:GaleraTarget",
     "swarmproof.targets.tables:QuorumStoreTable",
+    limits_connections=True,
     capabilities=REPLICATED,
     schemes=(
         Scheme("mysql", f"{__name__}.store:MySqlStore", 3306, "pymysql", aliases=f"(mysql|mariadb)([+]({_DRIVERS}))?"),

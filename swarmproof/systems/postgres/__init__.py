@@ -15,6 +15,7 @@ QUERY_URL = "postgresql://swarmproof@/postgres?host={host}&port={port}&target_se
 POSTGRES = System(
     f"{__name__}.target:PostgresTarget",
     "swarmproof.targets.tables:QuorumStoreTable",
+    limits_connections=True,
     capabilities=REPLICATED,
     schemes=tuple(
         Scheme(

@@ -15,6 +15,7 @@ from swarmproof.targets.stores.systems import (
 RAFT = System(
     f"{__name__}.target:RaftTarget",
     "swarmproof.targets.tables:QuorumTable",
+    limits_connections=True,
     capabilities=REPLICATED | {FRAMES, PEER_FRAMES, IN_FLIGHT, DISK_FAULT_FILE, COMPACTION},
     plans=Path(__file__).with_name("plans"),
     scenarios=("raft_kv", "store_kv", "mixed:kv-host"),

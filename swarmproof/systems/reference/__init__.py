@@ -6,7 +6,11 @@ from pathlib import Path
 from swarmproof.targets.stores.systems import CLOCK, FRAMES, Scheme, System
 
 _server = partial(
-    System, table=f"{__name__}.config:ServerTable", capabilities={CLOCK}, plans=Path(__file__).with_name("plans")
+    System,
+    table=f"{__name__}.config:ServerTable",
+    capabilities={CLOCK},
+    plans=Path(__file__).with_name("plans"),
+    limits_connections=True,
 )
 _ECHO = ("websocket_echo", "mixed:echo-host", "hostile:echo-host")
 

@@ -112,6 +112,8 @@ class System:
     needs_plan: bool = False
     #: Its own implementations of faults, as "module:TABLE"; see `swarmproof.faults.variants`.
     faults: str = ""
+    #: Whether its target sets a connection limit from the number of users.
+    limits_connections: bool = False
 
 
 def _checked(kind: str, system: object) -> object:

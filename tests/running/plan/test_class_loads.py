@@ -142,3 +142,8 @@ def test_capacity_keeps_the_proportions_of_constant_rates(plan_with):
 def test_capacity_refuses_what_it_cannot_scale(plan_with, load):
     with pytest.raises(PlanError, match="Guest"):
         read_goal(plan_with(Buyer={"rate": 30}, Guest=load), WISHES)
+
+
+@pytest.mark.parametrize("end", ['run_time = "60s"', KILL])
+def test_connection_limits_include_a_scripts_load_whatever_ends_it(plan_with, end):
+    assert plan_with(end, Buyer={"users": 300}, Guest={"users": 20}).resolved.class_users == 320
