@@ -267,3 +267,19 @@ def test_try_is_not_advised_for_a_request_that_only_waited(failures):
         load.recorder.cancelled("GET /poll", load.ns(1), load.ns(1), load.ns(25))
     (ruling,) = observed(load.case())
     assert (TRY in ruling.next_step, advised(ruling)) == (bool(failures), ["failures{GET /poll}"])
+
+
+@pytest.mark.parametrize("kind", [finding_kinds.FAILED_NAME, finding_kinds.FAILED_CLASS])
+@pytest.mark.parametrize(
+    ("status", "more", "is_reported"),
+    [(404, [], True), (429, [], False), (503, [], False), (404, ["failures{GET /typo}"], False)],
+)
+def test_overload_does_not_explain_a_request_that_is_always_rejected(kind, status, more, is_reported):
+    case = Session(faults=()).at(CALL, range(25)).at("GET /typo", range(25), FAILED, count=1).case()
+    case.facts["tolerate"] = ["overload", *more]
+    for _ in range(25):
+        case.latency.evidence.note_failed_status("GET /typo", status)
+    if kind == finding_kinds.FAILED_CLASS:
+        working = {"started": 10, "requests": {CALL: [250, 0, 0, 0]}}
+        with_classes(case, Working=working, Lost={"started": 1, "requests": {"GET /typo": [0, 25, 0, 0]}})
+    assert kinds(case) == [kind] * is_reported

@@ -54,7 +54,8 @@ def run_stages(
         load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
     values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
     values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
-    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD]))  # a collapse fails the step
+    # A collapse, or too many failures, fails the step.
+    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD, "failures"]))
     if goal.faults:  # the light load before a fault is not meant to put writes at risk
         values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
     return series.run(label, values)
