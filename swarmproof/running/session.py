@@ -87,7 +87,7 @@ class Session:
         self._open(supervisor.run)
         self._has_seen_ctrl_c = False
         self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`
-        may_stray = not is_built_in(scenario) or self._plan.load.host is not None
+        may_stray = not is_built_in(scenario) or self._plan.load.host is not None or request.launch.may_omit_classes
         self._traffic = watch_if_needed(supervisor, self._fleet.processes, may_stray=may_stray)
 
     def _create_run_json(self, run: RunDirectory) -> None:

@@ -88,7 +88,7 @@ def _address(host: bytes, port: int) -> str:
 
 
 def watch_if_needed(supervisor: Supervisor, load: Sequence[Node], *, may_stray: bool) -> "TrafficWatch | None":
-    """`may_stray`: the user's script or host says where the load goes. So may a program in front of a target.
+    """`may_stray`: the user's script, host or classes say where the load goes. So may a program in front of a target.
 
     Containers are not watched: the load can only reach them through the run's own ports.
     """

@@ -36,6 +36,13 @@ class Launch:
     may_be_endless: bool = False
     #: Options of `swarmproof run` that were given without importing the locustfile to see whether it defines them too.
     unchecked_flags: Sequence[str] = ()
+    #: Whether the main job's user classes are chosen in the web UI, after its servers have started.
+    has_class_picker: bool = False
+
+    @property
+    def may_omit_classes(self) -> bool:
+        """Whether the user may leave out the class that loads one of the targets."""
+        return bool(self.classes) or self.has_class_picker or "--class-picker" in self.passed
 
     @property
     def is_main_job(self) -> bool:

@@ -83,6 +83,7 @@ def _job(options: Any, users: Sequence[Any]) -> dict[str, Any]:
             "master_bind_port": options.master_bind_port,
             "web_host": options.web_host,
             "web_port": options.web_port,
+            "has_class_picker": options.class_picker,
         },
     }
 

@@ -225,3 +225,13 @@ def test_the_partition_button_cuts_the_leader_off(locust: Locust) -> None:
     assert victim in behind()
     act(action="heal")
     wait_until(lambda: not behind(), "the old leader to learn the term", WITHIN_S, poll_s=0.3)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("picked", "verdict"), [("MixedEnvelope", "unknown"), ("MixedRaftKv", "valid")])
+def test_the_kill_counts_only_if_a_picked_class_loads_the_cluster(locust: Locust, picked: str, verdict: str) -> None:
+    live = locust("--class-picker", rate=40, web=True)
+    live.swarm(4, user_classes=picked)
+    live.wait_for_heals()
+    live.after(40, live.requests)
+    assert live.stop().check("targets")["verdict"] == verdict
