@@ -159,6 +159,7 @@ class Project(ExitStack):
 
     def await_no_files_left(self) -> None:
         def left() -> list[Path]:
-            return [*self.temporary.iterdir(), *self.folder.rglob("control.sock"), *self.folder.rglob("logins")]
+            temporary = (path for path in self.temporary.iterdir() if not path.match("wine-*"))  # Wine's server
+            return [*temporary, *self.folder.rglob("control.sock"), *self.folder.rglob("logins")]
 
         wait_until(lambda: not left(), f"the removal of {left()}")
