@@ -56,10 +56,12 @@ class ResolvedPlan:
     #: Whether a user starts the load and injects faults, in the web UI or after `swarmproof up`.
     is_interactive: bool = False
 
-    def check(self) -> None:
-        """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
+    def __post_init__(self) -> None:
         if self.plan.target or self.plan.fault or self.plan.load.kubernetes:
             require_unix("a plan with targets, faults or workers in pods")
+
+    def check(self) -> None:
+        """Resolve the parts that every run needs. Raises TargetError, FaultMistake or PlanError."""
         _ = self.locustfiles, self.schedule, self.network
         load = self.plan.load
         profile = self.profile if load.classes or load.iterations or load.needs_class_rate else None

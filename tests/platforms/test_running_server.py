@@ -159,7 +159,7 @@ def test_a_killed_load_process_fails_the_run(project: Project, workers: int) -> 
 
 @pytest.mark.skipif(not IS_WINDOWS, reason="they work on Unix")
 @pytest.mark.parametrize(
-    "command", ["run demo", "try plan.toml", "capacity plan.toml --threshold p99<1s", "explore demo", "up"]
+    "command", ["run demo", "try plan.toml", "capacity envelope --threshold p99<1s", "explore demo", "up"]
 )
 def test_targets_and_faults_are_refused_in_one_line(project: Project, command: str) -> None:
     plan = '[[target]]\nkind = "command"\ncommand = "app {port}"\n[load]\nlocustfile = "locustfile.py"'
