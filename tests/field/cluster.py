@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import socket
 import subprocess
@@ -107,6 +108,9 @@ def run(condition: str, swarmproof: Callable[..., subprocess.Popen[bytes]]) -> R
             time.sleep(_POLL_S)
             for node in nodes:
                 captures[node].newly_answered()
+                with contextlib.suppress(FileNotFoundError):  # a node replaces its file when it joins the cluster
+                    if not os.path.samestat(node.database.stat(), os.fstat(logs[node].fileno())):
+                        logs[node] = stack.enter_context(node.database.open("rb"))
                 if not node.is_running:
                     stopped_s.setdefault(node, time.monotonic())
         victim, fault_s = next(iter(stopped_s.items()))
