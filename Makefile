@@ -20,7 +20,7 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy
 
-.PHONY: setup demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
+.PHONY: setup setup-demo demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
 .NOTPARALLEL:
 
@@ -39,6 +39,7 @@ help:
 	@echo "make setup          install all libraries and tools into .venv; make clean removes it"
 
 setup: $(STAMP)
+setup-demo: $(DEMO_STAMP)
 
 $(STAMP): requirements.lock
 $(DEMO_STAMP): requirements-demo.lock
@@ -58,7 +59,7 @@ $(STAMP) $(DEMO_STAMP): pyproject.toml
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $(DEMO_STAMP) $@
 
-demo: $(DEMO_STAMP)
+demo: setup-demo
 	@$(BIN)/swarmproof run demo
 
 # The plans find gunicorn, Celery and nginx through PATH. The first must be invalid (1) or miss a threshold (4).
