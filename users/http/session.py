@@ -13,7 +13,7 @@ from gevent import Timeout, getcurrent
 from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
-from swarmproof.load.locust_adapter.http_clients.diversions import diversion
+from swarmproof.load.locust_adapter.http_clients.diversions import destination_of
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
@@ -318,7 +318,7 @@ class FastHttpSession(SessionState):
         if failure is None:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
             if trip.answer and (trip.history or trip.answer.head.location):
-                response.diverted_to = diversion(trip.template.url, trip.answer.head.location or response.url)
+                response.diverted_to = destination_of(trip.template.url, trip.answer.head.location or response.url)
         response.sent_data = trip.sent
         if trip.streams and response.error is not None and not (response.is_streamed and response.ok):
             is_timeout = isinstance(failure, ReplyTimeout)

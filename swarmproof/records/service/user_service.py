@@ -144,7 +144,8 @@ class UserService:
     def note_redirect(self, name: str, path: str) -> str:
         """The reply that is noted next led to this unrelated page. Returns the destination to count it under."""
         self.working.discard(name)
-        destination = self._shared.fold_destination(route_of(name), route_of(path))
+        page, mark, parameters = path.partition("?")
+        destination = self._shared.fold_destination(route_of(name), route_of(page) + mark + parameters)
         self._destination = "" if destination == NEW_PAGES else destination
         return destination
 

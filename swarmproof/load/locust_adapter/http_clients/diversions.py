@@ -3,7 +3,9 @@
 import functools
 import re
 from typing import Any, Final
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import parse_qsl, urljoin, urlsplit
+
+from swarmproof.records.measurements.request_names import VARIABLE
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
 _PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)
@@ -34,6 +36,27 @@ def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
     return "" if first[-1:] == last[-1:] or is_object or is_container else paths[1] or "/"
 
 
+@functools.lru_cache(maxsize=1024)
+def destination_of(asked: str, reached: str, *, is_read: bool = False) -> str:
+    """As `diversion`, but the same path is also another page if a parameter of the query was dropped or replaced.
+
+    The result then has the names of the new parameters, as in `/index.php?do=#`. Their values may be secrets or ids.
+    """
+    if (path := diversion(asked, reached, is_read=is_read)) or "?" not in asked:
+        return path
+    try:
+        first, last = paths_of(asked, reached)
+        if first.rstrip("/") != last.rstrip("/"):
+            return ""
+        wanted, got = (set(parse_qsl(urlsplit(url).query)) for url in (asked, urljoin(asked, reached)))
+    except ValueError:
+        return ""
+    if wanted <= got:
+        return ""
+    names = sorted({VARIABLE.sub("#", name) for name, _ in got if name.isprintable()})
+    return f"{last or '/'}?" + "&".join(f"{name}=#" for name in names)
+
+
 def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> str:
     """The same for the `url` and `response` of a `request` event, whether or not the client followed the redirect."""
     try:
@@ -45,6 +68,6 @@ def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> str:
         reached = str(response.headers.get("location") or "" if is_unfollowed else response.request.url)
     except Exception:  # a script can pass anything as its response
         return ""
-    if reached == asked or (not is_unfollowed and reached.startswith(f"{asked}?")):  # parsing is slow
+    if reached == asked or (not is_unfollowed and reached.startswith((f"{asked}?", f"{asked}&"))):  # parsing is slow
         return ""
-    return diversion(str(asked), reached, is_read=is_read)
+    return destination_of(str(asked), reached, is_read=is_read)
