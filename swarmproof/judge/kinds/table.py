@@ -427,6 +427,13 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=("redirects",),
         names_subjects=True,
     ),
+    kinds.LOST_PAGE: Kind(
+        TEST,
+        "Without a fault, users that had reached a page were redirected to another one until the end",
+        effect=NOTED,
+        tolerances=("redirects",),
+        names_subjects=True,
+    ),
     kinds.OUTAGE: Kind(
         RECOVERY,
         "A request name failed, hung or stalled, and then worked again",

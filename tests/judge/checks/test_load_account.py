@@ -16,6 +16,7 @@ from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
+from tests.judge.outages.users.simulation import Crowd
 
 
 def kinds(case):
@@ -283,3 +284,24 @@ def test_overload_does_not_explain_a_request_that_is_always_rejected(kind, statu
         working = {"started": 10, "requests": {CALL: [250, 0, 0, 0]}}
         with_classes(case, Working=working, Lost={"started": 1, "requests": {"GET /typo": [0, 25, 0, 0]}})
     assert kinds(case) == [kind] * is_reported
+
+
+@pytest.mark.parametrize(
+    ("is_redirected", "faults", "is_noted"),
+    [
+        (lambda user: user.now_s > 15, (), True),
+        (lambda user: user.now_s > 15 and user.number < 2, (), True),
+        (lambda user: user.now_s > 5, ((10, 12),), True),
+        (lambda user: user.now_s > 12, ((10, 12),), False),
+        (lambda user: 15 < user.now_s < 20, (), False),
+        (lambda user: user.crowd.rng.random() < 0.4, (), False),
+    ],
+)
+def test_a_page_that_is_no_longer_reached_is_noted(is_redirected, faults, is_noted):
+    def script(user):
+        user.crowd.account.started += 1
+        while True:
+            yield from user.request("GET /news", leads_to="/login" * is_redirected(user))
+            yield from user.think(2)
+
+    assert (finding_kinds.LOST_PAGE in kinds(Crowd(script, faults=faults).case())) == is_noted

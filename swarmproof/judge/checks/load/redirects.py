@@ -1,18 +1,22 @@
-"""Finds the pages that were never reached, because every request for them was redirected to another page."""
+"""Finds the pages that were never or no longer reached, because their requests were redirected to another page."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from swarmproof.core.message import TRY
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.load.routes import REPEATED
-from swarmproof.judge.kinds import UNREACHED_PAGE
-from swarmproof.judge.verdict import grouped
+from swarmproof.judge.kinds import LOST_PAGE, UNREACHED_PAGE
+from swarmproof.judge.outages.baseline import BY_CHANCE
+from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import OK, LatencyStore
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation, tolerate_options
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import NEW_PAGES, route_of
 
 
-def unreached_pages(latency: LatencyStore) -> Iterator[Observation]:
+def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -> Iterator[Observation]:
     """A form leads to its result and `/` to a start page, so these count only if they lead to a form of `on_start`."""
     destinations: dict[str, Counter[str]] = defaultdict(Counter)
     for (route, destination), seconds in latency.evidence.redirects.seconds.items():
@@ -23,14 +27,45 @@ def unreached_pages(latency: LatencyStore) -> Iterator[Observation]:
             successes[route_of(name)] += outcomes[OK]
         sessions.update(dict.fromkeys(map(route_of, account.requests), account.visits or account.started))
         at_start.update(route_of(name.partition("?")[0]) for name in account.start_requests)
-    found = {}
-    for route, counts in sorted(destinations.items()):
-        ((destination, count),) = counts.most_common(1)
+
+    def is_suspect(route: str, destination: str) -> bool:
         is_page = route.startswith("GET ") and route != "GET /" and destination != NEW_PAGES
         # What each user sends only once is typically its login or logout.
         is_repeated = successes[route] >= max(REPEATED, sessions[route] + 1)
-        if is_repeated and count >= successes[route] and (is_page or f"POST {destination}" in at_start):
+        return is_repeated and (is_page or f"POST {destination}" in at_start)
+
+    found = {}
+    for route, counts in sorted(destinations.items()):
+        ((destination, count),) = counts.most_common(1)
+        if count >= successes[route] and is_suspect(route, destination):
             found[route] = f"{route} was never reached: all {grouped(count)} requests were redirected to {destination}"
     step = f"run {TRY} to see the login and the redirect; if it is intended, add {tolerate_options('redirects', found)}"
     for route, text in found.items():
         yield Observation(UNREACHED_PAGE, route, text, next_step=step)
+
+    lost = {}
+    for (route, destination), rows in sorted(_lasting_redirects(latency, faults).items()) if destinations else ():
+        count, in_a_row = sum(row.failures for row in rows), max(row.failures / row.users for row in rows)
+        # If a page redirects now and then, the last requests of some users are redirected by chance.
+        share = min(max(destinations[route][destination] - count, 0) / max(successes[route] - count, 1), 1)
+        is_clear = count >= REPEATED and share**in_a_row * sessions[route] < BY_CHANCE
+        if is_clear and route not in found and is_suspect(route, destination):
+            lost[route] = rows
+    step = f"check whether the users' sessions expire; if it is intended, add {tolerate_options('redirects', lost)}"
+    for route, rows in lost.items():
+        users, count = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))
+        text = f"{users} no longer reached {route}: the last {count} requests were redirected to {rows[0].destination}"
+        from_s, to_s = min(row.first_s for row in rows), max(row.last_s for row in rows)
+        yield Observation(LOST_PAGE, route, text, int(from_s * NS_PER_S), int(to_s * NS_PER_S), next_step=step)
+
+
+def _lasting_redirects(
+    latency: LatencyStore, faults: Sequence[FaultPeriod]
+) -> dict[tuple[str, str], list[Interruption]]:
+    """Group them by route and destination. Those that began after a fault are judged as part of its recovery."""
+    groups = defaultdict(list)
+    for row in latency.evidence.interruptions.rows():
+        is_lasting = row.kind is InterruptionKind.REDIRECT and row.ending is not InterruptionEnd.SERVED
+        if is_lasting and all(row.noticed_s * NS_PER_S < fault.requested_ns for fault in faults):
+            groups[route_of(row.name), row.destination].append(row)
+    return {key: rows for key, rows in groups.items() if any(row.was_regular for row in rows)}
