@@ -3,6 +3,7 @@
 import contextlib
 import linecache
 import sys
+import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
@@ -29,6 +30,7 @@ from swarmproof.records.examples.steps import DENIED, Began, Request, Step, writ
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.rhythm import overdue_after_ns
 from swarmproof.records.tracking.call_log import current_log
 from swarmproof.records.tracking.lineage import lineage
 
@@ -74,6 +76,16 @@ class OpenStep:
     slept_s: float = 0.0
     last_sleep: object = None
     has_overslept: bool = False
+    #: Whether it was stopped while events or pushes still arrived. The request of an open stream is not yet reported.
+    was_receiving: bool = False
+    _pushed_ns: int = 0
+    _push_gap_ns: int = 0
+
+    def note_push(self, now_ns: int) -> None:
+        self._push_gap_ns, self._pushed_ns = max(self._push_gap_ns, now_ns - (self._pushed_ns or now_ns)), now_ns
+
+    def gets_pushes(self, now_ns: int) -> bool:
+        return self._pushed_ns > 0 and now_ns - self._pushed_ns <= overdue_after_ns(self._push_gap_ns)
 
     def add_origin(self, error: BaseException) -> None:
         self.statements = script_lines(reversed(script_frames(error)))
@@ -244,7 +256,7 @@ class Journal:
             unquoted = [line for line in step.statements if line.partition("  ")[2] not in problems[-1]]
             problems[-1] = "\n".join([problems[-1], *unquoted])
         self._add_violations(step)
-        if step.is_task and step.result.was_tried and not (step.captures or step.result.problems):
+        if step.is_task and step.result.was_tried and not (step.captures or step.result.problems or step.was_receiving):
             step.note("not tried: no request", was_tried=False)
             step.was_silent, step.awaits_greenlet = not (step.was_stopped or step.has_spawned), step.has_spawned
             step.result.may_need_others |= step.has_returned
@@ -283,6 +295,7 @@ class Journal:
         is_push = getcurrent() is get_hub()
         if is_push:
             self._actor.traffic.note_push()
+            step.note_push(time.monotonic_ns())
         traffic = Traffic() if is_push else self._actor.traffic.take(is_connect=name == CONNECT)
         raw = RawExchange(request_type, name, response, exception, traffic.payload)
         place = _calling_place()

@@ -210,9 +210,9 @@ class ClassRehearsal:
         step = self._journal.begin(self._name, name, is_optional=is_optional)
         step.result.host, self._began = str(self._class.host or ""), time.monotonic()
         step.result.feed_lines = self._feed_lines
-        self._limits.start(partial(self._on_overdue, step))
+        self._limits.start(partial(self._on_overdue, step, gevent.getcurrent()))
 
-    def _on_overdue(self, step: OpenStep, frames: list[FrameType]) -> None:
+    def _on_overdue(self, step: OpenStep, greenlet: Any, frames: list[FrameType]) -> None:
         self._is_last = True  # each further user would take as long
         step.was_stopped = True
         limit = f"{self._limits.limit_s:g} s"
@@ -221,7 +221,16 @@ class ClassRehearsal:
             return
         lines = script_lines((frame, frame.f_lineno or frame.f_code.co_firstlineno) for frame in frames)
         # gevent's compiled events and queues have no frames.
-        step.result.may_need_others = step.has_overslept or is_users(frames[0]) or is_synchronizing(frames[0])
+        is_idle = step.has_overslept or is_users(frames[0]) or is_synchronizing(frames[0])
+        stream: Any = getattr(greenlet, "latest_stream", None)
+        now_ns = time.monotonic_ns()
+        # What arrives in the background does not excuse a task that waits for a reply.
+        is_reading = stream is not None and (stream.is_awaited or is_idle or greenlet is gevent.getcurrent())
+        if step.is_task and ((is_reading and stream.is_flowing(now_ns)) or (is_idle and step.gets_pushes(now_ns))):
+            step.was_receiving = self._journal.has_activity = True
+            step.note("was still receiving events or pushes when --task-timeout stopped it")
+            return
+        step.result.may_need_others = is_idle
         overslept = f"was stopped after sleeping for {step.slept_s:.0f} s; if it needs longer, raise --task-timeout"
         if not step.has_overslept:
             step.fail("\n".join([f"did not return within {limit} (--task-timeout), and was stopped", *lines]))

@@ -40,6 +40,7 @@ from swarmproof.records.measurements.metrics import TIME, Series
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_RESPONSE
+from swarmproof.records.service.rhythm import overdue_after_ns
 from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.user_life import life_of
 
@@ -261,6 +262,11 @@ class StreamLife:
         self._steady_ns = arrived_ns
         if self._name.has_heartbeats:
             self._add_event_wait(before_ns, arrived_ns + self.held_ns, ANSWERED)
+
+    def is_flowing(self, now_ns: int) -> bool:
+        """Whether it has had events, and the next one is not overdue."""
+        patience_ns = overdue_after_ns(max(self._first.longest_ns, self._gaps.longest_ns))
+        return self.is_open and self._event_ns > 0 and now_ns - self.held_ns - self._event_ns <= patience_ns
 
     def heartbeat(self, arrived_ns: int) -> None:
         """Data that belongs to no event had arrived at this time. It only shows that the connection lives."""
