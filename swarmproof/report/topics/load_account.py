@@ -73,13 +73,13 @@ def classes_with_long_think_time(contents: Contents) -> list[str]:
 
 
 def often_cut_tasks(contents: Contents) -> list[str]:
-    """Return the tasks that `--stop-timeout` would let finish. One that never ended may be an endless loop."""
+    """Return the tasks that `--stop-timeout` would let finish. One that never completed may be an endless loop."""
     return [
         name
         for row in _account(contents)[0]
         if not (row.has_load or row.is_holding) and row.task_ends.cut_off > MAX_MISSING_SHARE * sum(row.task_ends)
         for name, ends in row.ends_by_task.items()
-        if ends.cut_off and (ends.completed or ends.failed)
+        if ends.cut_off and ends.completed
     ]
 
 
