@@ -165,7 +165,7 @@ class Availability(Timeline):
             self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, median_s))
         self.quickest_s = 0.0 if self.blur_s else min(usual.min_us / US_PER_S, self.usual_s)
         #: A success this soon after the begin of a trouble was already on its way.
-        self.in_flight_s = max(GAP_S, self.usual_s)
+        self.in_flight_s = max(GAP_S, self._usual_without_rare_pushes_s())
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
         others = [
             burst
@@ -208,6 +208,19 @@ class Availability(Timeline):
         early = (burst for burst in self.failures_in(first, self.usual_until) if burst.ended_s < self.usual_until)
         #: The requests that ended in the usual seconds, from the first success on.
         self.usual = Counts(self.counts(first, self.usual_until).ok, count_of(early))
+
+    def _usual_without_rare_pushes_s(self) -> float:
+        """The interval before a rare push is no time in flight, and must not hide the successes of other names."""
+        names = {name for name in self.request_names if name}
+        pushes = names & self.latency.evidence.intervals
+        if not pushes or len(names) == 1:
+            return self.usual_s
+
+        def p99_s(some: Iterable[str]) -> float:
+            return Timeline(self.latency, list(some)).histogram(None, self.usual_until).percentile_us(99) / US_PER_S
+
+        shortest_s = min(filter(None, (p99_s([name]) for name in interruptible(pushes))), default=0.0)
+        return min(self.usual_s, max(shortest_s, p99_s(names - pushes)))
 
     def _dated_counts(self) -> Iterator[tuple[int, float, float]]:
         for first_s, count in zip(self.successes.firsts, self.successes.counts, strict=True):

@@ -11,11 +11,13 @@ from swarmproof.judge.outages.ending import Wait, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.generator_stalls import Stall
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import InterruptionEnd
 from tests.judge.outages.test_reconnects import CALL, TICK
 from tests.judge.outages.users.simulation import Crowd
 
 PAGE, ORDER = "GET /", "POST /order"
+ALERT = "rpc push alert"
 VICTIMS = 2
 seeds = pytest.mark.parametrize("seed", range(2))
 
@@ -270,3 +272,26 @@ def test_listeners_with_a_login_recover_and_end_the_load():
 
     case = Crowd(script, users=6, end_s=30).case(recovery="< 3s")
     assert (thresholds.check(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
+
+
+def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75):
+    """Four users get a tick each second, and four an alert every 3 to 11 s. The server is down from 30 s to 32 s."""
+
+    def script(user):
+        user.crowd.evidence.note_role(ALERT, Role.PUSH)
+        yield from user.connect()
+        while True:
+            yield 1
+            if user.crowd.is_down:
+                yield from user.connect()
+            elif user.number < 4 and not 30 < user.now_s < ticks_from_s:
+                user.push()
+            elif user.number >= 4 and int(user.now_s) % 23 in (2, 5, 16) and user.now_s < alerts_until_s:
+                user.push(ALERT)
+
+    return Crowd(script, users=8, faults=((30, 32),), end_s=end_s)
+
+
+@pytest.mark.parametrize(("ticks_from_s", "limit"), [(0, VALID), (39, MISSED)])
+def test_a_rare_push_beside_frequent_ones_does_not_prolong_the_recovery(ticks_from_s, limit):
+    assert judged(ticks_and_alerts(ticks_from_s=ticks_from_s))[:2] == (VALID, limit)
