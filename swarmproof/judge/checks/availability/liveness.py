@@ -23,7 +23,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
-from swarmproof.judge.checks.availability.unserved_users import never_served, unserved_users
+from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
@@ -77,7 +77,7 @@ class WriteRecovery(NamedTuple):
 
 def assess(case: Case) -> Assessment:
     """Check the recovery from each fault that took effect, and report all outages as observations."""
-    unplanned = case.unplanned_outages
+    unplanned, silences = case.unplanned_outages, tuple(silent_listeners(case))
     if case.impacts:
         result = _with_dependence(case, _assess_faults(case, case.impacts))
     elif unplanned and case.latency is not None:
@@ -85,7 +85,8 @@ def assess(case: Case) -> Assessment:
         finding = Finding.of(NAME, VALID, outages_module.summary(unplanned))
         result = Assessment(NAME, [finding], examined=examined, observations=tuple(unserved_users(case)))
     else:
-        return Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
+        result = Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
+        return replace(result, observations=silences)
     after_s, _, at_least_s = outages_module.recovery_of(case)
     after_s = None if result.verdict == UNKNOWN else after_s
     timeouts_s = (
@@ -106,7 +107,8 @@ def assess(case: Case) -> Assessment:
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if unplanned:
         result = _with_unplanned(case, result)
-    return result.with_headline(attributed(result.headline, Accounting(case).rule_on(result.observations)))
+    result = result.with_headline(attributed(result.headline, Accounting(case).rule_on(result.observations)))
+    return replace(result, observations=(*result.observations, *silences))
 
 
 def _with_unplanned(case: Case, result: Assessment) -> Assessment:

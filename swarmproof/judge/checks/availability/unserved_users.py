@@ -1,17 +1,21 @@
 """Users that were not served again after a fault or outage, although the requests of others show a recovery.
 
 The server may be right to refuse them, or their script may have to log in or subscribe again. So the run is unknown.
+Pushes that cease without such a cause are only noted.
 """
 
 from collections.abc import Iterator
 
 from swarmproof.core.message import SEE_EXAMPLES, Message
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.kinds import UNSERVED_USERS
+from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
+from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
+from swarmproof.records.service.routes import route_of
 
 
 def unserved_users(case: Case) -> Iterator[Observation]:
@@ -27,6 +31,26 @@ def unserved_users(case: Case) -> Iterator[Observation]:
                 yield Observation(
                     UNSERVED_USERS, requests.subject_of(name), message.sentence, next_step=message.next_step
                 )
+
+
+def silent_listeners(case: Case) -> Iterator[Observation]:
+    """Yield one for each route whose pushes ceased for some users, unless another finding covers it."""
+    outages, requests = case.outages, case.outages.requests
+    names = [incident.name for incident in outages.unplanned if not incident.has_ended]
+    for impact in outages.disruptions:
+        names += [*impact.unrecovered, *(users.example.name for users in impact.unserved if not users.served_s)]
+    covered = set(map(route_of, names))
+    for lost in lost_pushes(requests):
+        name = requests.subject_of(lost.name)
+        if route_of(lost.name) not in covered and not requests.expects_no_recovery(name):
+            message = Message(
+                f"{lost.users} of {plural(lost.present, 'user')} got no more '{name}'",
+                "see in the server's log why it stopped pushing to them; "
+                f"if that is intended, add --tolerate 'outages{{{name}}}'",
+            )
+            yield Observation.from_message(
+                SILENCE, name, message, round(lost.since_s * NS_PER_S), round(lost.until_s * NS_PER_S)
+            )
 
 
 def never_served(impact: Impact) -> str:

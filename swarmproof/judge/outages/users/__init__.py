@@ -2,5 +2,6 @@
 
 background  which interruptions of a route are ordinary
 fates       whether a fault caused an interruption, and what became of its users
+lost_pushes the listeners whose pushes ceased, with or without a fault
 totals      the users of each fault, and the bounds that they set on its recovery time
 """

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.kinds import UNSERVED_USERS
+from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.ending import Wait, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
@@ -295,3 +295,23 @@ def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75):
 @pytest.mark.parametrize(("ticks_from_s", "limit"), [(0, VALID), (39, MISSED)])
 def test_a_rare_push_beside_frequent_ones_does_not_prolong_the_recovery(ticks_from_s, limit):
     assert judged(ticks_and_alerts(ticks_from_s=ticks_from_s))[:2] == (VALID, limit)
+
+
+def silences(case):
+    return [found for found in liveness.assess(case).observations if found.kind == SILENCE]
+
+
+@pytest.mark.parametrize(
+    ("deaf_until_s", "faults", "is_noted"), [(999, (), True), (0, (), False), (20, (), False), (999, [(10, 12)], False)]
+)
+def test_pushes_that_cease_for_some_without_a_fault_are_noted(deaf_until_s, faults, is_noted):
+    case = Crowd(listener(deaf_until_s=deaf_until_s), users=6, faults=faults).case(recovery="< 6s")
+    assert [(found.subject, found.text[:6]) for found in silences(case)] == [(TICK, "2 of 6")] * is_noted
+    assert thresholds.check(case).verdict == (MISSED if faults else VALID)
+
+
+@seeds
+@pytest.mark.parametrize("mean_s", [0.5, 2, 8])
+def test_pushes_at_random_times_do_not_cease(mean_s, seed):
+    script = listener(gap_s=lambda user: user.crowd.rng.expovariate(1 / mean_s))
+    assert not silences(Crowd(script, users=50, seed=seed, faults=()).case())
