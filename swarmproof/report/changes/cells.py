@@ -81,7 +81,10 @@ def _line(row: Row, groups: list[_Group]) -> Line:
         [Cell(group.text(figures), (group.measure, phase) in worse) for phase, figures in row.phases.items()]
         for group in groups
     ]
-    return Line(row.name, _TAGS.get(row.kind, ""), _summary(row), bool(row.major(*Measure)), cells)
+    summary, is_major = _summary(row), bool(row.major(*Measure))
+    if row.not_recovered:
+        summary = f"not recovered; {summary}" if is_major else "not recovered"
+    return Line(row.name, _TAGS.get(row.kind, ""), summary, is_major or row.not_recovered, cells)
 
 
 def _summary(row: Row) -> str:

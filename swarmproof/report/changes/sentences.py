@@ -38,11 +38,13 @@ def _requests(table: ChangeTable) -> list[Row]:
 
 def _clauses(table: ChangeTable, fault: str) -> Iterator[str]:
     rows = _requests(table)
-    if rows and (change := rows[0].major(*Measure)):
-        change = rows[0].major(Measure.REDIRECTS) or change  # the count of failures before it does not show these
-        yield f"{rows[0].name}{' suffered most' if rows[1:] else ''}: {_described(rows[0], change, fault)}"
+    first = next((row for row in rows if row.major(*Measure)), None)
+    if first and (change := first.major(*Measure)):
+        change = first.major(Measure.REDIRECTS) or change  # the count of failures before it does not show these
+        is_worst = len(rows) > 1 and first is rows[0]
+        yield f"{first.name}{' suffered most' * is_worst}: {_described(first, change, fault)}"
         if (slowed := most_slowed(table)) and slowed[1] is not change:
-            yield slowdown_text(*slowed, subject="it also" if slowed[0] is rows[0] else "")
+            yield slowdown_text(*slowed, subject="it also" if slowed[0] is first else "")
     else:
         yield from _without_change(rows, fault)
     if row := next((row for row in rows if row.final_p50_us and row.kind is not Kind.INTERVALS), None):

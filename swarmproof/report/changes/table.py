@@ -68,6 +68,8 @@ class Row:
     changes: tuple[Change, ...] = ()
     #: The median at the end of the load, if it was still far higher than before the faults.
     final_p50_us: float | None = None
+    #: Whether it was not seen to work again after a fault, for all of its users or for some.
+    not_recovered: bool = False
 
     def major(self, *measures: Measure) -> Change | None:
         """Return the largest major change of these measures."""
@@ -76,7 +78,7 @@ class Row:
 
 @dataclass(frozen=True, slots=True)
 class ChangeTable:
-    """The rows have the largest change first, then the most failures, then the highest median."""
+    """Names that did not recover come first, then the largest change, the most failures and the highest median."""
 
     #: The length of each phase that the load reached: "before", "during" and "after", or without faults "whole".
     phases_s: dict[str, float] = field(default_factory=dict)
@@ -129,6 +131,7 @@ def _importance(row: Row) -> tuple[float, ...]:
     is_request = row.kind is Kind.REQUEST and median_us > 0
     waits_us = (row.phases[change.phase].max_us or 0 for change in row.changes if change.measure is Measure.WAITS)
     return (
+        row.not_recovered,
         is_major,
         rank,
         size,
@@ -142,6 +145,7 @@ def _importance(row: Row) -> tuple[float, ...]:
 class _Comparison:
     def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord]) -> None:
         self.phases = phases = Phases(store, faults)
+        self._unrecovered = {name for fault in faults for name in fault.not_recovered}
         self._stalls = store.evidence.stalls
         self._had_outage = any(
             fault.times.outage_s or fault.times.new_leader_s or fault.not_recovered for fault in faults
@@ -154,15 +158,16 @@ class _Comparison:
     def row(self, name: str, kind: Kind, series: Series) -> Row:
         samples = self.phases.samples(series)
         figures = {phase: Figures.of(sample) for phase, sample in samples.items()}
+        not_recovered = name in self._unrecovered and kind not in (Kind.TASK, Kind.CONNECTION)
         if BEFORE not in samples:
-            return Row(name, kind, figures)
+            return Row(name, kind, figures, not_recovered=not_recovered)
         changes = [change for phase in samples if phase != BEFORE for change in self._changes(series, samples, phase)]
         if kind is Kind.CONNECTION:  # what the users lost by it is in the rows of their requests
             changes = [replace(change, is_major=False) for change in changes]
         final = self.phases.final_times(series)
         lasting = higher_median(samples[BEFORE].times[0], final, AFTER, self._chance)
         final_us = final.percentile_us(50) if lasting and lasting.is_major and lasting.size >= STALL_FACTOR else None
-        return Row(name, kind, figures, tuple(sorted(changes, key=_weight, reverse=True)), final_us)
+        return Row(name, kind, figures, tuple(sorted(changes, key=_weight, reverse=True)), final_us, not_recovered)
 
     def _changes(self, series: Series, samples: Mapping[str, Sample], phase: str) -> Iterator[Change]:
         before, later = samples[BEFORE], samples[phase]

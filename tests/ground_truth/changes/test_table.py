@@ -155,6 +155,15 @@ def test_fewer_pushes_are_a_loss_only_if_somebody_missed_them():
     assert majors(contents) == [("ws tick", "rate")]
 
 
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_name_that_did_not_recover_comes_first(is_lost):
+    contents = run_of(steady("ws tick", 0.1), steady("PUT send", 0.41, 5.7))
+    contents.faults[0].not_recovered = ["ws tick"] * is_lost
+    marked = [line.name for line in grid_of(contents.changes).lines if line.is_major]
+    assert marked == ["ws tick"] * is_lost + ["PUT send"]
+    assert "14 times slower" in summary_of(contents).rows[0].text
+
+
 def test_work_that_ends_or_comes_in_waves_has_not_suffered():
     waves = [("GET wave", at_s, 0.1, OK) for at_s in (0, 14, 28, 42) for _ in range(100)]
     assert majors(run_of(steady("POST login", 0.1, until_s=15), waves, faults=[(15.4, 20)])) == []
