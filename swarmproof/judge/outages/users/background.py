@@ -55,6 +55,11 @@ class Background:
         total = ok + failed + unknown + sum(self._line.outcomes(int(self._calm_s))[:3]) * bool(later)
         return min((earlier + later) / max(total, 1), 1.0)
 
+    @cached_property
+    def last_served_s(self) -> int:
+        """The last second in which the route served any user."""
+        return max((at_s for at_s, counts in self._line.seconds.items() if counts.ok), default=0)
+
     def is_ordinary_pause(self, length_s: float) -> bool:
         """Whether users also go without a reply or push for about this long when there is no fault."""
         return length_s <= self._ordinary_s

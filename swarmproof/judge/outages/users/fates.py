@@ -148,6 +148,11 @@ class FaultWindow:
 
     def _of_pause(self, row: Interruption, background: Background) -> Fate | None:
         impact, length_s = self.impact, (row.resumed_s or row.last_s) - row.first_s
+        is_awaited = row.kind is InterruptionKind.PUSH and row.resumed_s is None and not row.has_relapsed
+        is_counted = self._requests.latency.evidence.role_of(row.name) is Role.PUSH  # unlike the events of a stream
+        if is_awaited and is_counted and max(background.last_served_s, row.served_s or 0) < self.over_s:
+            # The row omits a usual gap at each end. That margin is for the unluckiest of many users, not for all.
+            length_s = max(length_s, row.last_s + row.usual_s - self.over_s)
         if self._stalls.long(row.first_s, row.last_s):
             length_s -= self._stalls.delay_s(row.first_s, row.last_s)
             if length_s < max(HANGS_S, STALL_FACTOR * row.usual_s):

@@ -315,3 +315,9 @@ def test_pushes_that_cease_for_some_without_a_fault_are_noted(deaf_until_s, faul
 def test_pushes_at_random_times_do_not_cease(mean_s, seed):
     script = listener(gap_s=lambda user: user.crowd.rng.expovariate(1 / mean_s))
     assert not silences(Crowd(script, users=50, seed=seed, faults=()).case())
+
+
+@pytest.mark.parametrize(("alerts_until_s", "end_s", "unserved"), [(999, 75, 0), (30, 63, 0), (30, 75, 4)])
+def test_a_rare_push_that_nobody_gets_for_three_gaps_after_the_heal_is_lost(alerts_until_s, end_s, unserved):
+    verdict, _, users = judged(ticks_and_alerts(alerts_until_s=alerts_until_s, end_s=end_s))
+    assert (verdict, users.unserved) == (UNKNOWN if unserved else VALID, unserved)
