@@ -317,8 +317,7 @@ KINDS: Final[dict[str, Kind]] = {
         "Every request of a worker failed, while its user classes worked on others",
         effect=UNKNOWN,
         tolerances=("failing-workers",),
-        remedy="check that worker's route to the host, and its settings; "
-        "if it is meant to fail, add --tolerate failing-workers",
+        remedy="check that worker's route and settings; if it is meant to fail, add --tolerate failing-workers",
         names_subjects=True,
         causes={kinds.FAILED_REQUESTS, kinds.STOPPED_USERS, kinds.FEWER_USERS, kinds.THRESHOLDS},
     ),
