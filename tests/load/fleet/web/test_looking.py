@@ -40,7 +40,7 @@ class Buyer(locust.User):
 
     @locust.task
     def order(self):
-        error = f"order {next(orders)} failed at /pay?access_token=Canary7token "
+        error = f"order {'x' * next(orders)} failed at /pay?access_token=Canary7token "
         locust.events.request.fire(request_type="GET", name="/", response_time=1, response_length=0, exception=error)
 """
 
