@@ -6,7 +6,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.rehearsal.journal import OpenStep
 from swarmproof.records.examples.steps import Step
 from tests.running.rehearsal.test_try import failed
-from tests.support.leftovers import swarmproof
+from tests.support.real_runs import real_run
 
 SCRIPT = r"""
 import gevent, locust, swarmproof
@@ -51,8 +51,8 @@ class Stock(locust.HttpUser):
 @pytest.mark.parametrize(("path", "code"), [("/ticks", 0), ("/heartbeats", 1)])
 def test_an_endless_stream_passes_while_it_has_events(tmp_path, path, code):
     (tmp_path / "listeners.py").write_text(f"PATH = {path!r}\n{SCRIPT}")
-    done = swarmproof("try", "listeners.py", "--task-timeout", "5s", directory=tmp_path, timeout_s=240)
-    output = done.stdout + done.stderr
+    done = real_run(tmp_path, "listeners.py", "--task-timeout", "5s", command="try")
+    output = done.console
     assert done.returncode == code, output
     assert failed(output) == {"caught", "plain", "stock"} if code else "3 steps passed" in output, output
 
