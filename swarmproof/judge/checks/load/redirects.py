@@ -53,8 +53,8 @@ def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -
             lost[route] = rows
     step = f"check whether the users' sessions expire; if it is intended, add {tolerate_options('redirects', lost)}"
     for route, rows in lost.items():
-        users, count = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))
-        text = f"{users} no longer reached {route}: the last {count} requests were redirected to {rows[0].destination}"
+        users, total = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))
+        text = f"{users} no longer reached {route}: the last {total} requests were redirected to {rows[0].destination}"
         from_s, to_s = min(row.first_s for row in rows), max(row.last_s for row in rows)
         yield Observation(LOST_PAGE, route, text, int(from_s * NS_PER_S), int(to_s * NS_PER_S), next_step=step)
 
