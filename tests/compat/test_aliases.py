@@ -155,7 +155,7 @@ def test_responses_and_verbs_keep_their_released_form():
 
 
 def test_a_released_report_keeps_its_response():
-    recording, response = Mock(is_quiet=True), Mock(length=4, first_byte_ns=1)
+    recording, response = Mock(is_quiet=True), Mock(length=4, first_byte_ns=1, diverted_to="")
     report = import_module("swarmproof.users.http.reports").Report(recording, "/", (1, 2, 3), response, dict)
     report.send(None)
     assert [call.args[:5] for call in recording.count.call_args_list] == [("/", 1, 2, 3, 4)]
