@@ -38,7 +38,7 @@ def navigation() -> list[Any]:
         items: list[Any] = [] if sections else [place_of(INDEX)]
         for line in lines:
             linked = dict.fromkeys(_resolve(INDEX, target) for target in _LINK.findall(line) if target)
-            places = [place_of(path) for path in linked if path not in listed]
+            places = [place_of(path) for path in linked if path not in listed and path.suffix not in IMAGES]
             listed.update(linked)
             items += [{line.split("|")[1].strip(): places}] if places and line.startswith("|") else places
         sections.append({title: items})
