@@ -8,6 +8,7 @@ A plan key is described by the docstring below its field.
 import ast
 import inspect
 import json
+import re
 import subprocess
 import sys
 from collections import Counter
@@ -39,6 +40,8 @@ ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
 VERDICTS: Final = ROOT / "docs/reference/verdicts.md"
 UNKNOWN_PAGE: Final = ROOT / "docs/reference/unknown.md"
+#: An entry of that page, with the messages and the kinds that it gives a remedy for.
+REMEDY: Final = re.compile(r"^- \*\*(.+)\*\* \((.+?)\)\. ", re.MULTILINE)
 
 MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
@@ -184,9 +187,13 @@ def with_kinds(text: str) -> str:
 
 
 def with_remedies(text: str) -> str:
-    """Return unknown.md with its table renewed from the table of kinds."""
-    steps = {name: default_next_step(name, UNKNOWN) for name, kind in sorted(KINDS.items()) if kind.can_be_unknown}
-    rows = [(name, f"{step[0].upper()}{step[1:]}.") for name, step in steps.items()]
+    """Return unknown.md with a table of the remedies for those kinds that have no entry on the page."""
+    covered = {name for _, names in REMEDY.findall(text) for name in names.split(", ")}
+    kinds_by_step: dict[str, list[str]] = {}
+    for name, kind in sorted(KINDS.items()):
+        if kind.can_be_unknown and name not in covered:
+            kinds_by_step.setdefault(default_next_step(name, UNKNOWN), []).append(name)
+    rows = [(", ".join(names), f"{step[0].upper()}{step[1:]}.") for step, names in kinds_by_step.items()]
     return _with_table(text, ("Kind", "What to do"), rows)
 
 

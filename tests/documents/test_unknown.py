@@ -9,8 +9,7 @@ from swarmproof.judge.kinds.table import KINDS
 from tests.support.processes import ROOT
 
 PAGE = (ROOT / "docs/reference/unknown.md").read_text(encoding="utf-8")
-#: The messages and the kinds of each entry that gives advice on particular messages.
-ROWS = re.findall(r"^- \*\*(.+)\*\* \((.+?)\)\. ", PAGE, re.MULTILINE)
+ROWS = reference.REMEDY.findall(PAGE)
 
 
 def test_exactly_the_kinds_that_can_be_unknown_have_a_remedy() -> None:
