@@ -42,6 +42,10 @@ ENVELOPE = Step("", "python -m swarmproof.servers.envelope --port 9000", stays="
 TICKER = Step("", "python -m tests.documents.ticker_server 9000", stays="ticker listening")
 FILES = Step("", "python -u -m http.server 8080 --bind 127.0.0.1", stays="Serving HTTP")
 SHOP = Step("", "python server.py", stays="Running on")
+SEATS_NODE = (
+    "mkdir n{0} && python examples/seats/node.py 900{0} n{0} 127.0.0.1:910{0} "
+    "127.0.0.1:9101,127.0.0.1:9102,127.0.0.1:9103"
+)
 AT_SHOP = "--host http://127.0.0.1:8080"
 LOCUST = "locust -f locustfiles/envelope.py --headless"
 HOST = "--host tcp://127.0.0.1:9000"
@@ -121,6 +125,18 @@ SCENES = {
     "json-rpc": Scene(
         "docs/guides/custom-protocols.md",
         (Step("swarmproof run seats.toml", "swarmproof run seats.toml -t 7s", ("writes are missing",), code=1),),
+    ),
+    "failover": Scene(
+        "docs/guides/failover.md",
+        (
+            Step("swarmproof run guests.toml", says=("1 of 1 faults took effect", "verdict VALID")),
+            *(Step("", SEATS_NODE.format(number), stays="listening") for number in (1, 2, 3)),
+            Step(
+                "swarmproof run guests.py --host ws://n1:9000,n2:9000,n3:9000 -u 9 -t 30s",
+                "swarmproof run guests.py --host ws://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003 -u 9 -t 5s",
+                ("all found exactly once",),
+            ),
+        ),
     ),
     "websocket messages": Scene(
         "docs/guides/custom-protocols.md",
@@ -580,11 +596,5 @@ ELSEWHERE = {
     "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/fleet/startup/test_main_job.py",
     "locust --worker": "tests/load/fleet/startup/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",
-    "python -m benchmarks.targets.delays --delays constant:1 --freeze 20:2": "two minutes with the next two; shorter: "
-    "tests/load/timing/test_freeze.py",
-    "locust -f locustfiles/envelope.py --headless -u 20 -r 20 --depth 120 --rate 1000 -t 60s "
-    "--host tcp://127.0.0.1:PORT": "as the one before: tests/load/timing/test_freeze.py",
-    "locust -f tests/load/timing/freeze_scenario.py --headless -u 40 -r 40 -t 60s --host tcp://127.0.0.1:PORT": ""
-    "as the one before: tests/load/timing/test_freeze.py",
     "cd lines && swarmproof run plan.toml": "tests/commands/new/test_written.py::test_the_tests_that_it_writes_pass",
 }
