@@ -34,6 +34,9 @@ from typing import Final
 import psutil
 
 from benchmarks.replayed_workers import HOST_NAME, MASTER_FOLDER, Replay
+from swarmproof.records.measurements.latency import clock_of_run
+from swarmproof.records.merging.merged_file import MergedLatency
+from swarmproof.records.run_directory import RunDirectory
 
 MAX_CPU_RATIO: Final = 2.0
 LARGE_FLEET: Final = 1000
@@ -155,13 +158,16 @@ def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
         earlier_cpu_s = sum(os.times()[2:4])  # of the children that have ended
         replay_until(lambda: master.returncode is not None)
         wait_s, report = time.monotonic() - replay.began_s - fleet.seconds, folder / "runs" / "latest" / "report.html"
+        report_s = wait_s - (time.time() - report.stat().st_mtime) if is_ours else 0.0
+        if is_ours and not _has_usable_sums(RunDirectory(report.parent.resolve())):
+            raise SystemExit("the master's sums do not match the workers' files, so the verdict has read each file")
         return Cost(
             start_s=started_cpu_s - idle_cpu_s,
             steady_share=(cpu_s - started_cpu_s) / steady_s,
             memory_bytes=memory_bytes,
             bytes_per_worker_s=sent_bytes / steady_s / fleet.workers,
             wait_s=wait_s,
-            report_s=wait_s - (time.time() - report.stat().st_mtime) if is_ours else 0.0,
+            report_s=report_s,
             wait_cpu_s=sum(os.times()[2:4]) - earlier_cpu_s - cpu_s,
             served=target.requests * copies,
             counted=_counted(folder, is_ours=is_ours),
@@ -185,6 +191,11 @@ def _usage(pid: int) -> tuple[float, int]:
     """Return the CPU time and the memory of a process with its descendants."""
     processes = [psutil.Process(pid), *psutil.Process(pid).children(recursive=True)]
     return sum(sum(each.cpu_times()[:4]) for each in processes), sum(each.memory_info().rss for each in processes)
+
+
+def _has_usable_sums(run: RunDirectory) -> bool:
+    clock = clock_of_run(run)
+    return bool(clock and MergedLatency(run, clock, list(run.latency_dir.iterdir())).coverage)
 
 
 def _counted(folder: Path, *, is_ours: bool) -> int:

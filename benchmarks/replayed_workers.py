@@ -39,6 +39,15 @@ class _Copy:
     report_due_s: float = 0.0
 
 
+def _split_at_host_name(message: bytes, verbatim: list[bytes]) -> list[bytes]:
+    """Split a message, except within the `verbatim` parts, which it contains in this order."""
+    if not verbatim:
+        return message.split(HOST_NAME)
+    before, kept, after = message.partition(verbatim[0])
+    head, tail = before.split(HOST_NAME), _split_at_host_name(after, verbatim[1:])
+    return [*head[:-1], head[-1] + kept + tail[0], *tail[1:]]
+
+
 class Replay:
     """Real workers connect to `port`, and `copies` of each to the master. Call `step` until the master has ended."""
 
@@ -52,7 +61,7 @@ class Replay:
         self._selector.register(int(self._real.get(zmq.FD)), selectors.EVENT_READ)
         self._copies: dict[bytes, list[_Copy]] = {}
         self._processes: dict[bytes, str] = {}
-        self._due: list[tuple[float, int, _Copy, bytes]] = []
+        self._due: list[tuple[float, int, _Copy, list[bytes]]] = []
         self._order = itertools.count()
         self.sent_bytes = 0
         #: When the master started the users, and when it ended the load; 0 until then.
@@ -64,8 +73,8 @@ class Replay:
             if key.data:
                 self._hear_master(key.data)
         while self._due and (self.ended_s or self._due[0][0] <= time.monotonic()):
-            _, _, copy, message = heapq.heappop(self._due)
-            self._send(copy, message)
+            _, _, copy, parts = heapq.heappop(self._due)
+            self._send(copy, parts)
             self._hear_master(copy)  # sending may have consumed the socket's signal
         while int(self._real.get(zmq.EVENTS)) & zmq.POLLIN:
             self._hear_worker(*self._real.recv_multipart())
@@ -85,11 +94,14 @@ class Replay:
         now_s, spread_s = time.monotonic(), 0.0 if self.ended_s else SPREAD_S.get(kind, 0.0)
         if kind == "stats" and not data["user_count"]:  # delayed, it would withdraw the users that have started since
             spread_s = 0.0
+        files = data.get("swarmproof", {}).get("files", ()) if kind == "stats" else ()
+        # The master's sums count only while these files have the checksums that the real worker computed.
+        parts = _split_at_host_name(message, [content for name, _, content in files if name.startswith("latency/")])
         for copy in self._copies[identity]:
             due_s = now_s + copy.phase * spread_s
             if kind == "stats":  # each continues the files of the one before, and a real connection keeps their order
                 due_s = copy.report_due_s = max(due_s, copy.report_due_s)
-            heapq.heappush(self._due, (due_s, next(self._order), copy, message))
+            heapq.heappush(self._due, (due_s, next(self._order), copy, parts))
 
     def _connect(self, identity: bytes, number: int) -> _Copy:
         copy = _Copy(self._context.socket(zmq.DEALER), b"replay-%04d" % number, identity, number / self._copies_each)
@@ -98,8 +110,8 @@ class Replay:
         self._selector.register(copy.socket.get(zmq.FD), selectors.EVENT_READ, copy)
         return copy
 
-    def _send(self, copy: _Copy, message: bytes) -> None:
-        copy.socket.send(message.replace(HOST_NAME, copy.host_name), zmq.NOBLOCK)
+    def _send(self, copy: _Copy, parts: list[bytes]) -> None:
+        copy.socket.send(message := copy.host_name.join(parts), zmq.NOBLOCK)
         self.sent_bytes += len(message)
 
     def _hear_master(self, copy: _Copy) -> None:
@@ -108,7 +120,8 @@ class Replay:
             kind, data, _ = msgpack.loads(message, strict_map_key=False)
             if kind == _CLOCK and (process := self._processes.get(copy.original)):
                 answer = {"asked_ns": data["asked_ns"], "now_ns": time.monotonic_ns(), "clock": HOST_NAME.decode()}
-                self._send(copy, msgpack.dumps((kind, answer | {"process": process}, copy.original.decode())))
+                reply = msgpack.dumps((kind, answer | {"process": process}, copy.original.decode()))
+                self._send(copy, reply.split(HOST_NAME))
             elif kind == "spawn":
                 self.began_s = self.began_s or time.monotonic()
             elif kind in ("stop", "quit"):
