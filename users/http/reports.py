@@ -86,7 +86,8 @@ class RequestReport:
         name, times, meta = self._name, self._times, self._meta
         extra = None
         if failure is None and response.diverted_to:
-            count_redirect(recording.operation(name if meta is None else meta["name"]), response.diverted_to)
+            operation = recording.operation(name if meta is None else meta["name"])
+            count_redirect(operation, response.diverted_to, response, times[2] - times[1])
         if meta is None:
             self._sent = recording, name, times[2], failure is None
             first_byte_ns = response.first_byte_ns

@@ -22,6 +22,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.http_parsing.heads import Head
 from swarmproof.protocols.json_text import load_as_stdlib
+from swarmproof.records.service.routes import Destination
 from swarmproof.records.tracking.stream_life import fails_block, mark_counted
 from swarmproof.records.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
@@ -91,7 +92,7 @@ class Response:
     _headers: Any = None
     sent_body = NO_BODY  # that was sent
     sent_data = b""  # the whole request
-    diverted_to = ""  # the unrelated path that a redirect led to
+    diverted_to: Destination | None = None
     is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.

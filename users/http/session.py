@@ -21,6 +21,7 @@ from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.stream_life import never_began
+from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.expect import check_form
 from swarmproof.users.http.failures import BadUrl, Malformed
@@ -338,11 +339,13 @@ class FastHttpSession(SessionState):
         if recording:
             kept = None if response.is_streamed else response
             LATEST_REPLY.keep((getcurrent(), recording.request_type, name, times[1], kept))
-        if recording and response.error is None and type(response) is Response and not response.diverted_to:
+        if recording and response.error is None and type(response) is Response:
             if not is_caught:
+                if response.diverted_to and recording.is_quiet:  # otherwise the report counts it
+                    count_redirect(recording.operation(name), response.diverted_to, response, times[2] - times[1])
                 if recording.count(name, *times, response.length, response.first_byte_ns):
                     return response
-            elif not context and recording.is_quiet:
+            elif not (context or response.diverted_to) and recording.is_quiet:
                 caught.__class__ = ResponseContextManager
                 caught.unreported = recording, name, *times, response.length, self.user
                 return caught

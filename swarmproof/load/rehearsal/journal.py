@@ -24,6 +24,7 @@ from swarmproof.load.locust_adapter.http_clients.caught_responses import was_ent
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.load.rehearsal.captures import Capture, Traffic
+from swarmproof.load.rehearsal.logins import Logins
 from swarmproof.load.rehearsal.variables import script_frames, values_at
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
@@ -121,6 +122,7 @@ class Actor:
     traffic: Traffic = field(default_factory=Traffic)
     #: The first POST of `on_start`, which is shown once if a later step is denied.
     first_post: Capture | None = None
+    logins: Logins = field(default_factory=Logins)
 
 
 def script_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
@@ -301,11 +303,7 @@ class Journal:
         place = _calling_place()
         took = event.get("response_time")
         took_ms = float(took) if isinstance(took, Real) and not is_push else None
-        diverted_to = (
-            diversion_of(event.get("url"), response, is_read=request_type == "GET")
-            if is_http and step.result.owner
-            else ""
-        )
+        diverted_to = self._diversion(str(request_type), event.get("url"), response) if is_http else ""
         key = (str(request_type), str(name), raw.status, raw.error, place, diverted_to)
         capture = Capture(raw, traffic, took_ms, place, is_http, key, is_push=is_push, diverted_to=diverted_to)
         capture.was_sent = name == CONNECT or not isinstance(exception, ConnectFailed)
@@ -324,6 +322,15 @@ class Journal:
         self.has_failure |= bool(exception)
         self.has_activity |= not is_observing()
         self._credit_spawner()
+
+    def _diversion(self, method: str, url: object, response: Any) -> str:
+        """Return the unrelated page to which a user's request has led, unless that was the result of a login."""
+        step = self.current.result
+        is_starting = step.name.rpartition(".")[2] == "on_start"
+        if not step.owner or self._actor.logins.note(method.upper(), str(url), response, is_starting=is_starting):
+            return ""
+        destination = diversion_of(url, response, is_read=method == "GET")
+        return destination.page if destination else ""
 
     def on_spawn(self, greenlet: Any) -> None:
         if (actor := getattr(getcurrent(), "rehearsal_actor", None)) and actor.step:

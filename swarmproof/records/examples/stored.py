@@ -24,7 +24,7 @@ MAX_LASTING: Final = 25
 _MAX_LINES: Final = MAX_EXAMPLES + 2 * MAX_LASTING
 #: More than the longest line that is written.
 _MAX_LINE_BYTES: Final = 32 * 1024
-_FLAGS: Final = ("is_exception", "is_repetition", "is_after_heal")
+_FLAGS: Final = ("is_exception", "is_redirect", "is_repetition", "is_after_heal")
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +46,8 @@ class Example:
     #: The title of the latest fault before it, and whether that had been healed.
     fault: str = ""
     is_after_heal: bool = False
+    #: Whether it counted as a success, but led to another page than before.
+    is_redirect: bool = False
 
     def to_json(self) -> dict[str, Any]:
         return EXAMPLES_FORMAT.stamp(

@@ -375,7 +375,8 @@ class Evidence:
         return sum((self.overloads[name] for name in operations if name in self.overloads), Counter())
 
     def count_diversion(self, operation: str, path: str = "") -> None:
-        if "?" in path:  # only the query has changed, as is usual after a form, so invariants have no reason for doubt
+        if path in self.diverted_to.get(operation, ()):
+            self.diverted[operation] += 1
             return
         _count_bounded(self.diverted, {operation: 1})
         self._note_diversion(operation, path)

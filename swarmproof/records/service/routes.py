@@ -2,7 +2,7 @@
 
 import functools
 from collections import Counter
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from swarmproof.records.measurements.request_names import VARIABLE
 
@@ -21,6 +21,15 @@ def route_of(name: str) -> str:
     """
     start = name.find(" ") + 1
     return name[:start] + VARIABLE.sub("#", name[start:])
+
+
+class Destination(NamedTuple):
+    """The unrelated page to which a request was redirected."""
+
+    #: Its path. With `is_same_path` also the names of its parameters, as in `/index.php?do=#`.
+    page: str
+    #: Whether only the query has changed.
+    is_same_path: bool = False
 
 
 class Redirects:

@@ -51,12 +51,15 @@ class UserService:
         "_gap_ns",
         "_gaps",
         "_idle_since_ns",
+        "_is_settled",
         "_name",
         "_noticed_s",
         "_open",
+        "_path",
         "_replies",
         "_rhythms",
         "_seen_ns",
+        "_settled",
         "_shared",
         "_was_asleep",
         "empty_tasks",
@@ -81,7 +84,11 @@ class UserService:
         self._replies: dict[str, _Replies] = {}
         self._rhythms: dict[str, Rhythm] = {}
         self._open: dict[_Key, Interruption] = {}
-        self._destination = ""
+        #: The redirect of the reply that is noted next, with and without its ids folded.
+        self._destination = self._path = ""
+        #: Like `working`, for names that are always redirected: the path, and its destination.
+        self._settled: dict[str, tuple[str, str]] | None = None
+        self._is_settled = False
         self._noticed_s: float | None = None
         self._closed_ns = self._connected_ns = self._failed_ns = self._idle_since_ns = self._counted_s = 0
         self._was_asleep = False
@@ -121,6 +128,13 @@ class UserService:
         if return_ns - call_ns < LONG_NS and name in self.working and return_ns >= self.served_ns:
             self.served_ns = return_ns
             return
+        if self._is_settled:
+            self._is_settled = False
+            if self._settled and return_ns - call_ns < LONG_NS and return_ns >= self.served_ns:
+                self.served_ns, self._destination = return_ns, ""
+                return
+        if self._settled:
+            self._settled.pop(name, None)
         if self._closed_ns:
             if not self._shared.name:
                 self._trust(name)
@@ -135,19 +149,40 @@ class UserService:
         if self._open:
             self._resume(route, return_ns)
         destination, self._destination = self._destination, ""
-        if destination or replies.destination != "":
+        if destination != replies.destination or (destination and self._open):
             self._follow(name, replies, destination, call_ns, return_ns)
         self.served_ns = max(return_ns, self.served_ns)
-        if replies.ordinary >= HISTORY and not destination and return_ns >= self.tried_ns:
-            self._trust(name)
+        if replies.ordinary >= HISTORY and return_ns >= self.tried_ns:
+            if not destination:
+                self._trust(name)
+            elif not self._open and len(settled := self._settled or {}) < _MAX_WORKING:
+                self._settled, settled[name] = settled, (self._path, destination)
+
+    def repeat_redirect(self, name: str, path: str) -> str:
+        """A shortcut for `note_redirect`. Returns "" and notes nothing, unless this name usually leads to this path."""
+        if not (self._settled and (known := self._settled.get(name)) and known[0] == path):
+            return ""
+        self._path, self._destination = known
+        self._is_settled = True
+        return self._destination
 
     def note_redirect(self, name: str, path: str) -> str:
         """The reply that is noted next led to this unrelated page. Returns the destination to count it under."""
         self.working.discard(name)
+        self._path, self._is_settled = path, False
         page, mark, parameters = path.partition("?")
         destination = self._shared.fold_destination(route_of(name), route_of(page) + mark + parameters)
         self._destination = "" if destination == NEW_PAGES else destination
         return destination
+
+    def is_redirect_unusual(self, route: str) -> bool:
+        """Whether the redirect that was just noted begins or continues an interruption."""
+        return not self._closed_ns and self._destination not in ("", self._usual_destination(route, self._destination))
+
+    def _usual_destination(self, route: str, default: str) -> str:
+        if (replies := self._replies.get(route)) is None or replies.destination is None:
+            return self._shared.first_destinations.setdefault(route, default)
+        return replies.usual_destination if (_REDIRECT, route) in self._open else replies.destination
 
     def note_failure(self, name: str, call_ns: int, return_ns: int) -> None:
         """A request or a push has failed."""
@@ -201,6 +236,7 @@ class UserService:
     def forget_working(self) -> None:
         """Have the next reply of each name passed to `note_reply`."""
         self.working.clear()
+        self._settled = None
         for copy in self._copies:
             copy.clear()
         self._copies = ()
@@ -255,11 +291,11 @@ class UserService:
 
     def _follow(self, name: str, replies: _Replies, destination: str, call_ns: int, return_ns: int) -> None:
         """Compare where a request has led with where the previous one did."""
-        route, previous, replies.destination = self._route(name), replies.destination, destination
-        key, first = (_REDIRECT, route), self._shared.first_destinations.setdefault(route, destination)
-        if key not in self._open:
-            replies.usual_destination = first if previous is None else previous
-        elif destination != previous:
+        route, previous = self._route(name), replies.destination
+        key, replies.usual_destination = (_REDIRECT, route), self._usual_destination(route, destination)
+        replies.destination = destination
+        if destination != previous:
+            self._settled = None  # other names may share the route
             self._end(key, return_ns)
         if destination and destination != replies.usual_destination:
             row = self._extend(key, name, call_ns, return_ns, previous is not None)

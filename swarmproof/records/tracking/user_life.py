@@ -1,6 +1,7 @@
 """Attributes requests to the user that sent them, for the account of the load."""
 
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple
@@ -14,7 +15,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNO
 from swarmproof.records.measurements.load_account import EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import is_connection_attempt
 from swarmproof.records.recorder import recorder
-from swarmproof.records.service.routes import route_of
+from swarmproof.records.service.routes import Destination, route_of
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
 
@@ -22,6 +23,8 @@ from swarmproof.records.service.user_service import UserService
 USER_LIFE: Final = "user_life"
 #: The same for the `Lane`, which a greenlet gets with its first task.
 LANE: Final = "task_lane"
+#: Called with the name, destination, response and duration of a request whose redirect interrupts its user's service.
+redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
 
 
 class Failure(NamedTuple):
@@ -102,12 +105,18 @@ def count_foreign_request(life: UserLife | None, operation: str, outcome: int, t
         service.note_push(operation, return_ns)
 
 
-def count_redirect(operation: str, path: str) -> None:
+def count_redirect(operation: str, destination: Destination, response: Any, took_ns: int) -> None:
     """Count a success that has led to an unrelated page. Call it just before the request itself is counted."""
-    recorder.evidence.count_diversion(operation, path)
-    if (life := life_of(getcurrent())) is not None:
-        destination = life.service.note_redirect(operation, redact(path)[:TEXT_KEPT])
-        recorder.evidence.redirects.count(route_of(operation), destination, monotonic_ns() // NS_PER_S)
+    evidence = recorder.evidence
+    if not destination.is_same_path:  # another query is usual after a form, so invariants have no reason for doubt
+        evidence.count_diversion(operation, destination.page)
+    if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+        route, service = route_of(operation), life.service
+        if not (page := service.repeat_redirect(operation, destination.page)):
+            page = service.note_redirect(operation, redact(destination.page)[:TEXT_KEPT])
+            for listener in redirect_listeners if service.is_redirect_unusual(route) else ():
+                listener(operation, page, response, took_ns)
+        evidence.redirects.count(route, page, monotonic_ns() // NS_PER_S)
 
 
 def count_request(life: UserLife | None, operation: str, outcome: int, class_name: str = "") -> None:

@@ -102,7 +102,11 @@ def render_html(contents: Contents) -> str:
         metric_rows=metric_rows,
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
         examples=examples_view(
-            contents.run, contents.failure_examples, read_example_logs(contents.run), contents.start_ns or 0
+            contents.run,
+            contents.failure_examples,
+            read_example_logs(contents.run),
+            contents.start_ns or 0,
+            contents.latency.evidence.interruptions.rows(),
         ),
         violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],

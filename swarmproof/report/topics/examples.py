@@ -1,8 +1,9 @@
 """Examples of failures beside the services' log lines, as the report and the live page show them."""
 
 import contextlib
+import math
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -12,19 +13,35 @@ from swarmproof.records.examples.logs import ExampleLogs
 from swarmproof.records.examples.selection import words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, PRIVATE_EXAMPLES, Example
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.routes import route_of
 from swarmproof.report.topics.failures import cut
 from swarmproof.report.topics.services import log_text
 
 _TITLE_CHARS: Final = 110
 
 
-def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
-    """Return a `note`, and the `groups` of examples with one reason. New groups and examples come last."""
+def examples_view(
+    run: RunDirectory,
+    examples: Sequence[Example],
+    logs: ExampleLogs,
+    start_ns: int,
+    interruptions: Iterable[Interruption] | None = None,
+) -> dict[str, Any]:
+    """Return a `note`, and the `groups` of examples with one reason.
+
+    With the `interruptions` of a finished run, the group that was seen last after a fault comes first. Without them new
+    groups come last, because the live page updates its list in place.
+    """
     groups = defaultdict[object, list[Example]](list)
-    for example in interruptible(examples):
+    for example in interruptible(_without_passing_redirects(examples, interruptions)):
         exchange = example.exchange
-        words = words_of(f"{example.operation} {exchange.error}", 0), words_of(exchange.reply)
+        reply = "" if example.is_redirect else exchange.reply
+        words = words_of(f"{example.operation} {exchange.error}", 0), words_of(reply)
         groups[exchange.status, example.is_after_heal, words].append(example)
+    ordered = list(groups.values())
+    if interruptions is not None:
+        ordered.sort(key=lambda group: -max(example.at_ns if example.fault else 0 for example in group))
     note = (
         f"After {MAX_EXAMPLES} examples, a run keeps only failures that last." if len(examples) >= MAX_EXAMPLES else ""
     )
@@ -36,13 +53,32 @@ def examples_view(run: RunDirectory, examples: Sequence[Example], logs: ExampleL
             {
                 "title": _title(first),
                 "reason": cut(
-                    ("" if first.is_exception else first.exchange.reason) or first.exchange.error, _TITLE_CHARS
+                    ("" if first.is_exception or first.is_redirect else first.exchange.reason) or first.exchange.error,
+                    _TITLE_CHARS,
                 ),
                 "examples": [_example_view(example, logs, start_ns) for example in interruptible((first, *others))],
             }
-            for first, *others in groups.values()
+            for first, *others in ordered
         ],
     }
+
+
+def _without_passing_redirects(
+    examples: Sequence[Example], interruptions: Iterable[Interruption] | None
+) -> list[Example]:
+    """A healthy page may redirect now and then. Until the end shows what has lasted, only a fault makes it suspect."""
+    if interruptions is None:
+        return [example for example in examples if example.fault or not example.is_redirect]
+    since_s = defaultdict[str, float](lambda: math.inf)
+    for row in interruptible(interruptions):
+        if row.kind is InterruptionKind.REDIRECT and row.ending is not InterruptionEnd.SERVED:
+            route = route_of(row.name)
+            since_s[route] = min(since_s[route], row.first_s)
+    return [
+        example
+        for example in examples
+        if not example.is_redirect or example.at_ns / NS_PER_S >= since_s[route_of(example.operation)]
+    ]
 
 
 def _title(example: Example) -> str:

@@ -69,7 +69,7 @@ def _for_noted(contents: Contents, noted: list[Finding]) -> Iterator[str]:
 
 def _may_have_error_replies(contents: Contents) -> bool:
     """Without examples, as with private logs, they cannot be ruled out."""
-    examples = [example for example in contents.failure_examples if not example.is_exception]
+    examples = [example for example in contents.failure_examples if not (example.is_exception or example.is_redirect)]
     return not examples or any(example.exchange.status or example.exchange.reply for example in examples)
 
 

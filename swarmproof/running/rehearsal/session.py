@@ -93,7 +93,7 @@ def rehearse(request: RunRequest, options: TryOptions) -> bool:
     tally = output.tally
     for line in (*tally.lines(options.repeat, run_time_s), *tally.summary()):
         printer.evidence(line)
-    return bool(tally.tried) and not tally.failed
+    return bool(tally.counted) and not tally.failed
 
 
 def _without_load(request: RunRequest, *, is_verbose: bool) -> RunRequest:

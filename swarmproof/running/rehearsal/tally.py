@@ -20,6 +20,8 @@ class Tally:
     def __init__(self) -> None:
         #: By owner and name, how often a step was tried, and how often it failed.
         self.tried, self.failed = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        #: Those of `tried` that have a result. A hook that sends nothing and does not fail has none.
+        self.counted: set[tuple[str, str]] = set()
         self._untried: dict[tuple[str, str], None] = {}
         self._may_need_others: set[tuple[str, str]] = set()
         #: The first unrelated page to which each step was redirected.
@@ -52,6 +54,8 @@ class Tally:
         if not (step.may_need_others or self.failed[key]):
             self._may_need_others.discard(key)
         self.tried[key] += 1
+        if step.requests or step.problems or step.notes or not step.owner:
+            self.counted.add(key)
         self._users[step.owner] = step.user_number
         if not step.has_failed:
             self._passed |= {request.place: request for request in step.requests if request.place}
@@ -106,9 +110,9 @@ class Tally:
             remarks.append(f"{len(self.untried)} could not be tried: {_names(self.untried)}")
         if self.failed:
             yield from remarks
-            yield f"{len(self.failed)} of {_steps(len(self.tried))} failed: {_names(self.failed)}"
+            yield f"{len(self.failed)} of {_steps(len(self.counted))} failed: {_names(self.failed)}"
         else:
-            yield "; ".join([f"{_steps(len(self.tried.keys() - self._diverted.keys()))} passed", *remarks])
+            yield "; ".join([f"{_steps(len(self.counted - self._diverted.keys()))} passed", *remarks])
 
 
 def _steps(count: int) -> str:

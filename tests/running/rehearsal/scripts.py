@@ -15,6 +15,8 @@ class Shop(BaseHTTPRequestHandler):
             return 202, {}
         if self.path in ("/private", "/ok/moved"):
             return 302, "/ok/signin" if self.path == "/private" else "/ok/moved/"
+        if self.path == "/enter":
+            return 302, "/ok/home"
         if self.path == "/session":
             return 200, {"unused": "hunter2Zq81LmPd7"}
         if self.path == "/admin":
@@ -60,6 +62,7 @@ class Shop(BaseHTTPRequestHandler):
         self.send_header("Content-Length", str(len(data)))
         if status == 302:
             self.send_header("Location", reply)
+            self.send_header("Set-Cookie", "visit=hunter2")
         self.end_headers()
         self.wfile.write(data)
 
@@ -387,16 +390,20 @@ class Spawner(HttpUser):
         self.job.join()
 
 def private(self):
-    self.client.get("/private")
+    self.client.post("/private")
+
+def log_in(self):
+    self.client.post("/enter")
 
 class Stock(HttpUser):
     tasks = [private, visit("moved")]
+    on_start = log_in
 
 class Fast(FastHttpUser):
-    tasks = Stock.tasks
+    tasks, on_start = Stock.tasks, log_in
 
 class Ours(swarmproof.FastHttpUser):
-    tasks = Stock.tasks
+    tasks, on_start = Stock.tasks, log_in
 """
 SLEEPERS = """
 import sched, threading

@@ -99,6 +99,7 @@ def test_silent_tasks_run_again_and_redirects_do_not_pass(tmp_path):
     assert served(tmp_path).count("open") == 2
     _, redirected, untried = next(line for line in output.splitlines() if "steps passed" in line).split("; ")
     assert redirected.count("private to /ok/signin") == served(tmp_path).count("signin") == int(redirected[0]) == 3
+    assert output.count("POST /enter -> GET /ok/home") == served(tmp_path).count("home") == 3
     assert untried.endswith(": never, Editor.interrupt, Wizard.interrupt")
     assert re.findall("ignores (.*):", output) == ["--processes, --rate"]
     assert re.findall("no master.* by (.*)", output) == ["never"]

@@ -17,7 +17,7 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.load.locust_adapter.frames import response_of_event
-from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head
+from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import (
@@ -113,6 +113,15 @@ class RawExchange:
         responses = [*(getattr(self._response, "history", None) or ()), self._response] if self._is_http else []
         return [response for response in responses if getattr(response, "request", None) is not None]
 
+    def _requests(self) -> list[tuple[str, str]]:
+        """Return the method and URL of each hop."""
+        hops = self._hops()
+        requests = [(str(hop.request.method), str(hop.request.url)) for hop in hops]
+        if hops and (line := sent_line(hops[0])) and (len(hops) > 1 or "?" in line[1]):
+            scheme, host, _ = hops[0].request.original_origin
+            requests[0] = line[0], f"{scheme}://{host}{_ORIGIN.sub('', line[1])}"
+        return requests
+
     @property
     def origin(self) -> str:
         """The scheme and host of the last HTTP request, or ""."""
@@ -148,7 +157,7 @@ class RawExchange:
     def credentials(self) -> Credentials:
         hops = self._hops()
         found = Credentials.of_request(
-            [self._target, *(str(hop.request.url) for hop in hops)],
+            [self._target, *(url for _, url in self._requests())],
             [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
             [self._sent, *(hop.request.body for hop in hops)],
         )
@@ -178,7 +187,8 @@ class RawExchange:
         def headers(pairs: list[tuple[str, str]]) -> Pairs:
             return tuple((line(name), _hidden(name, value) or line(value)) for name, value in pairs)
 
-        lines = dict.fromkeys(_request_line(hop.request, credentials) for hop in (*hops[:1], *hops[-1:]))
+        requests = self._requests()
+        lines = dict.fromkeys(_request_line(*request, credentials) for request in (*requests[:1], *requests[-1:]))
         body = self.body if is_detailed else None
         return Exchange(
             request=line(" -> ".join(lines) or f"{self._method} {self._name}"),
@@ -245,9 +255,9 @@ def _hidden(name: str, value: str) -> str:
     return scheme[0] + (HIDDEN.join(marks.groups()) if (marks := _ENCLOSED.fullmatch(credential)) else HIDDEN)
 
 
-def _request_line(request: Any, credentials: Credentials) -> str:
-    url = str(request.url)[: DETAILED_CHARS + MARGIN_BYTES]  # its host can show that its path is a secret
-    return f"{request.method} {_ORIGIN.sub('', hide(url, credentials.find(url))) or '/'}"
+def _request_line(method: str, url: str, credentials: Credentials) -> str:
+    url = url[: DETAILED_CHARS + MARGIN_BYTES]  # its host can show that its path is a secret
+    return f"{method} {_ORIGIN.sub('', hide(url, credentials.find(url))) or '/'}"
 
 
 def _request_headers(response: Any) -> list[tuple[str, str]]:

@@ -20,12 +20,14 @@ from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.locust_adapter.http_clients.responses import received_body
 from swarmproof.records.clock import read_clock
 from swarmproof.records.examples.described_failure import DescribedFailure
-from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, safe_line, safe_text
+from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, Exchange, safe_line, safe_text
 from swarmproof.records.examples.selection import Selection, Words, words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, Example
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.routes import route_of
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY, KeptReply
+from swarmproof.records.tracking.user_life import redirect_listeners
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -68,7 +70,9 @@ class FailureExamples:
         self._new: list[Example] = []
         #: Names that differ only in ids share a turn.
         self._turns: dict[Words, _Turn] = {}
-        self._places: dict[Place, _Turn] = {}
+        self._places: dict[object, _Turn] = {}
+        #: By route and destination.
+        self._redirects: dict[object, _Turn] = {}
         self._waiting: set[_Turn] = set()
         LATEST_REPLY.clear()
         #: The time of the latest `take`, which saves each failure a call of the clock.
@@ -127,26 +131,39 @@ class FailureExamples:
 
     def add_exception(self, place: Place, message: str, reply: KeptReply) -> None:
         """Consider an exception of the script, with the reply before it. Never raises."""
-        if not recorder.run or (place not in self._places and len(self._places) >= MAX_EXAMPLES):
+        if not self._take_turn(self._places, place):
             return
-        self._waiting.add(turn := self._places.setdefault(place, _Turn(is_due=True)))
-        if not turn.is_due:
-            return
-        turn.is_due = False
         try:
             raw = RawExchange(reply.request_type, reply.name, reply.response, reply.error, reply.sent)
             raw.error = ": ".join(filter(None, (place.exception, message)))
             example = _example(place.title, raw, (monotonic_ns() - reply.call_ns) / NS_PER_MS)
-            exchange, tokens = example.exchange, raw.possible_tokens()
-            exchange = replace(
-                exchange,
-                reply=safe_text(exchange.reply, REPLY_CHARS, tokens),
-                error=safe_line(exchange.error, credentials=tokens),
-            )
+            exchange = _without_tokens(example.exchange, raw)
             is_new = self._selection.admits(place.title, exchange.status, exchange.error, exchange.reply)
             self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_exception=True))
         except Exception:  # a script's client may report any object
             logger.debug("cannot make an example of an exception", exc_info=True)
+
+    def add_redirect(self, operation: str, page: str, response: Any, took_ns: int) -> None:
+        """Consider a success that has led to another page than before. Never raises."""
+        if not self._take_turn(self._redirects, (route_of(operation), page)):
+            return
+        try:
+            method, _, name = operation.partition(" ")
+            raw = RawExchange(method, name, response)
+            raw.error = f"redirected to {page}"
+            example = _example(operation, raw, took_ns / NS_PER_MS)
+            exchange = _without_tokens(example.exchange, raw)
+            is_new = self._selection.admits(operation, exchange.status, exchange.error, "")
+            self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_redirect=True))
+        except Exception:  # a script's client may report any object
+            logger.debug("cannot make an example of a redirect", exc_info=True)
+
+    def _take_turn(self, turns: dict[object, _Turn], key: object) -> bool:
+        if not recorder.run or (key not in turns and len(turns) >= MAX_EXAMPLES):
+            return False
+        self._waiting.add(turn := turns.get(key) or turns.setdefault(key, _Turn(is_due=True)))
+        was_due, turn.is_due = turn.is_due, False
+        return was_due
 
     def _fingerprints_of(self, request_type: Any, name: Any) -> _Fingerprints:
         key = (request_type, name) if len(self._requests) < MAX_EXAMPLES else None
@@ -167,6 +184,13 @@ class FailureExamples:
             self._new.append(replace(_example(operation, raw, took_ms), is_repetition=not is_new))
 
 
+def _without_tokens(exchange: Exchange, raw: RawExchange) -> Exchange:
+    """A successful reply may have a token that no request has used yet."""
+    tokens = raw.possible_tokens()
+    reply, error = safe_text(exchange.reply, REPLY_CHARS, tokens), safe_line(exchange.error, credentials=tokens)
+    return replace(exchange, reply=reply, error=error)
+
+
 def _example(operation: str, raw: RawExchange, took_ms: Any) -> Example:
     (at_ns, wall_ns), credentials = read_clock(), raw.credentials()
     SENT.hide(credentials.values)
@@ -176,3 +200,4 @@ def _example(operation: str, raw: RawExchange, took_ms: Any) -> Example:
 
 
 failure_examples: Final = FailureExamples()
+redirect_listeners.append(failure_examples.add_redirect)

@@ -129,8 +129,8 @@ class OthersRequests:
             _note_cause(operation, exception, response)
         else:
             outcome = NO_RESPONSE if isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code else OK
-            if outcome == OK and response is not None and (place := diversion_of(url, response)):
-                count_redirect(operation, place)
+            if outcome == OK and response is not None and (destination := diversion_of(url, response)):
+                count_redirect(operation, destination, response, took_ns or 0)
         record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), outcome)
 
 

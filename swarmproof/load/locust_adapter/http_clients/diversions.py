@@ -5,7 +5,9 @@ import re
 from typing import Any, Final
 from urllib.parse import parse_qsl, urljoin, urlsplit
 
+from swarmproof.load.locust_adapter.http_clients.responses import sent_line
 from swarmproof.records.measurements.request_names import VARIABLE
+from swarmproof.records.service.routes import Destination
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
 _PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)
@@ -37,37 +39,39 @@ def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
 
 
 @functools.lru_cache(maxsize=1024)
-def destination_of(asked: str, reached: str, *, is_read: bool = False) -> str:
+def destination_of(asked: str, reached: str, *, is_read: bool = False) -> Destination | None:
     """As `diversion`, but the same path is also another page if a parameter of the query was dropped or replaced.
 
-    The result then has the names of the new parameters, as in `/index.php?do=#`. Their values may be secrets or ids.
+    The result then has only the names of the new parameters. Their values may be secrets or ids.
     """
     if (path := diversion(asked, reached, is_read=is_read)) or "?" not in asked:
-        return path
+        return Destination(path) if path else None
     try:
         first, last = paths_of(asked, reached)
         if first.rstrip("/") != last.rstrip("/"):
-            return ""
+            return None
         wanted, got = (set(parse_qsl(urlsplit(url).query)) for url in (asked, urljoin(asked, reached)))
     except ValueError:
-        return ""
+        return None
     if wanted <= got:
-        return ""
+        return None
     names = sorted({VARIABLE.sub("#", name) for name, _ in got if name.isprintable()})
-    return f"{last or '/'}?" + "&".join(f"{name}=#" for name in names)
+    return Destination(f"{last or '/'}?" + "&".join(f"{name}=#" for name in names), is_same_path=True)
 
 
-def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> str:
+def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> Destination | None:
     """The same for the `url` and `response` of a `request` event, whether or not the client followed the redirect."""
     try:
         is_unfollowed = 300 <= response.status_code < 400
-        if not is_unfollowed and getattr(response, "history", None) == []:
-            return ""
-        if not asked:
-            asked = (response.history or [response])[0].url
+        if (history := getattr(response, "history", None)) == [] and not is_unfollowed:
+            return None
+        first = history[0] if history else response
+        asked = asked or first.url
+        if (line := sent_line(first)) and (query := line[1].partition("?")[2]):
+            asked = f"{str(asked).partition('?')[0]}?{query}"
         reached = str(response.headers.get("location") or "" if is_unfollowed else response.request.url)
     except Exception:  # a script can pass anything as its response
-        return ""
+        return None
     if reached == asked or (not is_unfollowed and reached.startswith((f"{asked}?", f"{asked}&"))):  # parsing is slow
-        return ""
+        return None
     return destination_of(str(asked), reached, is_read=is_read)

@@ -15,6 +15,12 @@ def sent_head(response: Any) -> str:
     return head.decode("latin-1") if isinstance(head, bytes) else str(head)
 
 
+def sent_line(response: Any) -> tuple[str, str] | None:
+    """Return the method and target that FastHttpUser sent. Its `request` lacks `params=`, and a redirect changes it."""
+    words = sent_head(response).split(" ", 2)
+    return (words[0], words[1]) if len(words) > 2 else None
+
+
 def reason_phrase(response: Any) -> str:
     """Return the text after the code in the status line. `FastHttpUser` has it only in its parser."""
     parser = getattr(response, "_response", None)
