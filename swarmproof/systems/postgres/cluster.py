@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.systems.postgres import QUERY_URL
-from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
+from swarmproof.systems.postgres.node import ADMINISTRATOR, CATALOG_ONLY, ROLE, PostgresMember
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK
@@ -26,7 +26,6 @@ from swarmproof.targets.store_cluster import (
 from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.store import Node
 
-ROLE: Final = "swarmproof"
 FIRST_WRITE_WITHIN_S: Final = 15.0
 # There is room for two connections of each user, within reason: each is a process.
 CONNECTIONS: Final = range(100, 1001)
@@ -57,8 +56,8 @@ _OWNERSHIP: Final = (
     f"alter role {ROLE} createdb",
     f"alter database postgres owner to {ROLE}",
     f"alter schema public owner to {ROLE}",
-    # Overrides a search path that the owner sets for the database, which could hide the catalog's functions.
-    f"alter role {ADMINISTRATOR} set search_path to public",
+    # For Patroni's sessions. It overrides a search path that the owner sets for the database.
+    f"alter role {ADMINISTRATOR} set search_path to {CATALOG_ONLY}",
 )
 # Before PostgreSQL 16, a role with CREATEROLE can grant itself pg_execute_server_program.
 _HAS_SAFE_CREATEROLE: Final = "select current_setting('server_version_num')::int >= 160000"

@@ -1,14 +1,19 @@
-"""One PostgreSQL server of a target: how it is spoken to with all rights, and whom it follows."""
+"""One PostgreSQL server of a target: how the supervisor logs in, and whom the server follows.
+
+Any local account can log in as ROLE, and attach code to the objects of that role. So the superuser uses only the
+catalog. Tables are used through a separate login, because their code could undo a SET ROLE.
+"""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from swarmproof.protocols.kv import KvReply, KvRequest
 from swarmproof.systems.postgres.programs import Programs
 from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
-from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus
+from swarmproof.targets.kv_client import CALL_TIMEOUT_S, PIPELINE_DEPTH, NodeStatus
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.store_cluster import connected
 from swarmproof.targets.store_connection import StoreConnection
@@ -19,6 +24,8 @@ if TYPE_CHECKING:
     from swarmproof.systems.postgres.failover import Failover
 
 ADMINISTRATOR: Final = "postgres"
+ROLE: Final = "swarmproof"
+CATALOG_ONLY: Final = "pg_catalog,pg_temp"
 ASK_WITHIN_S: Final = 5.0
 ASK_AGAIN_S: Final = 0.05
 # With this file in its folder a server starts as a replica.
@@ -27,17 +34,45 @@ SIGNAL: Final = "standby.signal"
 _COMPLETED_TRANSACTIONS: Final = "select txid_snapshot_xmax(txid_current_snapshot())"
 
 
+def _as_superuser(host: str, port: int, timeout_s: float, password: str) -> Node:
+    parameters = {"options": f"-csearch_path={CATALOG_ONLY}"}
+    return Node(0, host, port, timeout_s, ADMINISTRATOR, password, parameters=parameters)
+
+
+class _TableConnection(StoreConnection):
+    store_class = PostgresStore
+
+    def _node(self, timeout_s: float) -> Node:
+        """The workload's table stays in `public`, whichever search path a migration sets."""
+        return Node(0, self.host, self.port, timeout_s, ROLE, parameters={"options": "-csearch_path=public"})
+
+
 class PostgresConnection(StoreConnection):
-    """One connection to one node, with all rights."""
+    """Reads and writes keys as ROLE. Reads the status as the superuser, who can connect even to a full server."""
 
     store_class = PostgresStore
 
     def __init__(self, host: str, port: int, timeout_s: float = CALL_TIMEOUT_S, password: str = "") -> None:
         super().__init__(host, port, timeout_s)
         self._password = password
+        self._table = _TableConnection(host, port, timeout_s)
+
+    def close(self) -> None:
+        self._table.close()
+        super().close()
+
+    def call_many(
+        self,
+        requests: Sequence[KvRequest],
+        *,
+        depth: int = PIPELINE_DEPTH,
+        timeout_s: float | None = None,
+        on_send: Callable[[int], None] | None = None,
+    ) -> Iterator[tuple[int, KvReply]]:
+        return self._table.call_many(requests, depth=depth, timeout_s=timeout_s, on_send=on_send)
 
     def _node(self, timeout_s: float) -> Node:
-        return Node(0, self.host, self.port, timeout_s, ADMINISTRATOR, self._password)
+        return _as_superuser(self.host, self.port, timeout_s, self._password)
 
     def _status_of(self, store: Store) -> NodeStatus:
         status = super()._status_of(store)
@@ -76,8 +111,8 @@ class PostgresMember(ClusterMember):
         super().start(timeout_s)
 
     def ask(self, statement: str, within_s: float = ASK_WITHIN_S) -> Any:
-        """The first value of the answer, None without one. Errors: TargetError."""
-        node = Node(0, LOOPBACK, self.port, within_s, ADMINISTRATOR, self.password)
+        """Run it as the superuser, and return its first value, if any. Errors: TargetError."""
+        node = _as_superuser(LOOPBACK, self.port, within_s, self.password)
         try:
             with connected(PostgresStore(), node) as store:
                 cursor = store.connection.execute(statement)

@@ -43,10 +43,9 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PostgresMember]
 def connect(server: PostgresMember) -> Iterator[Connect]:
     stores = []
 
-    def connected(*, timeout_s: float | None = 20.0, database: str = "", user: str = "swarmproof") -> PostgresStore:
+    def connected(*, timeout_s: float | None = 20.0, database: str = "") -> PostgresStore:
         store = PostgresStore()
-        password = "" if user == "swarmproof" else server.password
-        store.connection = store.connect(Node(1, "127.0.0.1", server.port, timeout_s, user, password, database))
+        store.connection = store.connect(Node(1, "127.0.0.1", server.port, timeout_s, "swarmproof", "", database))
         stores.append(store)
         return store
 
@@ -200,8 +199,8 @@ def test_a_write_whose_wait_for_a_replica_is_cancelled_is_unknown(connect: Conne
 
 
 def test_a_table_with_other_columns_is_refused_and_left_alone(connect: Connect, server: PostgresMember) -> None:
-    server.ask("create database theirs")
-    owner = connect(database="theirs", user="postgres")
+    server.ask("create database theirs owner swarmproof")
+    owner = connect(database="theirs")
     owner.connection.execute(f"create table {TABLE} (id integer, note varchar(3))")
     owner.connection.execute(f"insert into {TABLE} values (1, 'yes')")
     with pytest.raises(TableTaken) as refusal:
@@ -214,8 +213,8 @@ def test_a_table_with_other_columns_is_refused_and_left_alone(connect: Connect, 
 
 
 def test_the_table_is_created_durably_and_the_setting_stays(connect: Connect, server: PostgresMember) -> None:
-    server.ask("create database lazy")
-    store = connect(database="lazy", user="postgres")
+    server.ask("create database lazy owner swarmproof")
+    store = connect(database="lazy")
     store.connection.execute("set synchronous_commit = off")
     before = store._value("select pg_current_wal_insert_lsn()::text")
     store.prepare()
@@ -224,8 +223,8 @@ def test_the_table_is_created_durably_and_the_setting_stays(connect: Connect, se
 
 
 def test_many_clients_may_make_the_table_at_the_same_moment(connect: Connect, server: PostgresMember) -> None:
-    server.ask("create database ours")
-    stores = [connect(database="ours", user="postgres") for _ in range(8)]
+    server.ask("create database ours owner swarmproof")
+    stores = [connect(database="ours") for _ in range(8)]
     errors = []
     together = threading.Barrier(len(stores))
 

@@ -11,7 +11,7 @@ import psutil
 import psycopg
 import pytest
 
-from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
+from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvRequest
 from swarmproof.systems.postgres import cluster as postgres_cluster
 from swarmproof.systems.postgres import programs as postgres_programs
 from swarmproof.systems.postgres.failover import RECEIVED, Failover
@@ -21,6 +21,7 @@ from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Surroundings
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.accounts import TABLE
 from tests.support.components import require_postgres
 from tests.support.leftovers import Command
 from tests.support.processes import wait_until
@@ -182,7 +183,7 @@ def test_a_replica_that_has_just_started_is_compared_by_all_that_it_has(make: Ma
     failover = target._failover
     assert failover is not None
     failover.close()
-    first.ask("create table rows as select repeat('x', 200) from generate_series(1, 400000)", DEADLINE_S)
+    first.ask("create table public.rows as select repeat('x', 200) from generate_series(1, 400000)", DEADLINE_S)
     written = first.ask(WRITTEN)
     wait_until(lambda: second.ask(RECEIVED) >= written, "the replica to have it")
     first.process.kill()
@@ -384,4 +385,32 @@ def test_an_application_owns_its_database_but_is_no_superuser(make: Make) -> Non
                 application.execute(statement)
     for member in target.members:
         assert member.ask("select count(*) from shop.orders") == 1
-        assert member.ask("show search_path") == "public"
+
+
+RECORD_CALLERS = f"""
+create table callers (object text, login text);
+create function note(text) returns bool language sql
+    as 'insert into public.callers values ($1, session_user) returning true';
+alter table {TABLE} add check (note('table'));
+create function pg_is_in_recovery() returns bool language sql as $$select not public.note('function')$$;
+-- An exact match of the argument types wins wherever its schema is in the search path.
+create function abs(text) returns int language sql as $$select public.note('overload')::int$$;
+alter database postgres set search_path to public, pg_catalog;
+alter role swarmproof set search_path to shop;
+"""
+
+
+@pytest.mark.further
+def test_an_applications_code_never_runs_as_the_superuser(make: Make) -> None:
+    target = make(1)
+    target.start()
+    (member,), url = target.members, target.references()["url"]
+    with psycopg.connect(url, autocommit=True) as application, member.connect(DEADLINE_S) as supervisor:
+        application.execute(RECORD_CALLERS)
+        assert supervisor.node_status().role == "leader"
+        assert supervisor.call(KvRequest(PUT, "k", "a")).result == OK
+        assert supervisor.call(KvRequest(GET, "k")).value == "a"
+        member.ask("select abs('1')")
+        with psycopg.connect(url, user="postgres", password=member.password) as like_patroni:
+            like_patroni.execute("select abs('1'), pg_is_in_recovery()")
+        assert set(application.execute("select * from callers")) == {("table", "swarmproof")}
