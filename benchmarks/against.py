@@ -27,10 +27,15 @@ MAX_RATIO: Final = 1.03
 
 # Released benchmarks have no common machine-readable output, but they all log a round in this form.
 _COST: Final = re.compile(r"swarmproof: ([\d.]+) µs")
-_PROTOCOL: Final = """import sys
-from benchmarks.compare import run_client, target
-with target(sys.argv[1]) as port:
-    print("swarmproof:", run_client([sys.argv[2], str(port), *sys.argv[3:]])["cpu_us"], "µs")"""
+# Both checkouts run this one's client, because older ones leave out the account of users and tasks.
+_CLIENT: Final = ROOT / "benchmarks" / "client.py"
+_PROTOCOL: Final = """import json, os, subprocess, sys
+from benchmarks.compare import RUN_WITHIN_S, target
+from benchmarks.cores import FIRST, on_cores
+with target(sys.argv[1]) as port, on_cores(FIRST):
+    command = [sys.executable, "-P", *sys.argv[2:], str(port)]
+    output = subprocess.check_output(command, env=os.environ | {"PYTHONPATH": os.getcwd()}, timeout=RUN_WITHIN_S)
+    print("swarmproof:", json.loads(output.splitlines()[-1])["cpu_us"], "µs")"""
 _STREAMS: Final = """import sys
 from benchmarks.cores import FIRST, on_cores
 from benchmarks.streams import measure
@@ -44,7 +49,7 @@ def rows(seconds: int) -> dict[str, list[str]]:
     for row in compare.ROWS:
         if not row.client.startswith("stock"):
             options = [f"--depth={row.depth}", f"--seconds={seconds}", *(["--engine"] if row.engine else [])]
-            commands[row.name] = ["-c", _PROTOCOL, row.target, row.client, *options]
+            commands[row.name] = ["-c", _PROTOCOL, row.target, str(_CLIENT), *options, row.client]
     once = ["--tools=swarmproof", "--rounds=1", f"--seconds={seconds}"]
     for name, requests in traffic.ROWS.items():
         commands[requests.title] = ["-m", "benchmarks.http_traffic", f"--rows={name}", *once]
@@ -55,7 +60,7 @@ def rows(seconds: int) -> dict[str, list[str]]:
 
 
 def cpu_us(arguments: list[str], checkout: Path) -> float:
-    """Measure one row with the code and the benchmark of a checkout."""
+    """Measure one row with the code of a checkout."""
     command = [str(checkout / ".venv/bin/python"), *arguments]
     environment = {**os.environ, "OPENSSL_CONF": tools.OPENSSL_CONF}  # older benchmarks default to the system's
     done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)

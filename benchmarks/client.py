@@ -4,7 +4,9 @@
 
 Users are swarmproof's or those of a bare loop. The CPU is that of this process alone (getrusage), counted between two
 moments well inside the run, together with the round trips that were *checked and recorded* between them. Everything is
-on: Locust's statistics, the histograms, the run directory's records.
+on: Locust's statistics, the histograms, the account of users and tasks, the run directory's records.
+
+`benchmarks.against` runs this file with the package of an older checkout too.
 """
 
 from gevent import monkey
@@ -21,6 +23,7 @@ import tempfile  # noqa: E402
 import time  # noqa: E402
 from collections import deque  # noqa: E402
 from collections.abc import Iterator  # noqa: E402
+from pathlib import Path  # noqa: E402
 from types import SimpleNamespace  # noqa: E402
 from typing import Any  # noqa: E402
 
@@ -31,6 +34,8 @@ from locust.env import Environment  # noqa: E402
 
 from benchmarks import stock  # noqa: E402
 from swarmproof.load.engine.loop import engine_of_this_thread  # noqa: E402
+from swarmproof.load.fleet.load_control.time_slices import in_turns  # noqa: E402
+from swarmproof.load.fleet.recording.user_records import Loading  # noqa: E402
 from swarmproof.load.recording import statistics as batches  # noqa: E402
 from swarmproof.load.recording.statistics import Tally  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
@@ -144,17 +149,17 @@ class LocustLoad:
             parsed_options=SimpleNamespace(**(parsed | options)),
         )
         self.directory = tempfile.TemporaryDirectory()
-        recorder.start(self.directory.name, "benchmark")
         self.store = LatencyStore()
         self._runner = self.environment.create_local_runner()
+        self._loading = Loading(self.environment, self.store.add)
+        self._loading.start(Path(self.directory.name), "benchmark")
         self._ticker = gevent.spawn(self._tick)
         self._runner.start(users, spawn_rate=max(users, 1000))
 
     def _tick(self) -> None:
         while True:
             gevent.sleep(1)
-            recorder.gather()
-            self.store.add(recorder.flush())
+            in_turns(self._loading.tick())
 
     @property
     def count(self) -> int:
@@ -174,9 +179,10 @@ class LocustLoad:
         return min(users, *told) if told else (users if self.count else 0)
 
     def stop(self) -> None:
+        self._loading.stopping(time.monotonic_ns())
         self._runner.stop()
         self._ticker.kill()
-        recorder.stop()
+        self._loading.stop()
         self.directory.cleanup()
 
 
