@@ -1,4 +1,8 @@
-"""Measures the CPU time that load tools need for a call to a server that counts its calls. Linux only."""
+"""Measures the CPU time that load tools need for a call to a server that counts its calls. Linux only.
+
+Each tool runs at the same time as k6 on one core, against a separate server, so a change of the machine's speed affects
+both. Its ratio is to that k6.
+"""
 
 import argparse
 import json
@@ -9,9 +13,11 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import Any, Final
@@ -19,6 +25,7 @@ from typing import Any, Final
 from benchmarks.cores import FIRST
 from benchmarks.http_traffic.measure import Cost
 from benchmarks.http_traffic.nginx import child
+from benchmarks.http_traffic.tables import median_and_range
 from benchmarks.http_traffic.traffic import InvalidRun
 from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE
 
@@ -108,18 +115,33 @@ class Benchmark:
     #: The calls that k6 may leave uncounted. It drops the samples of those that a script makes while k6 stops.
     k6_uncounted: int = USERS
 
-    def cost(self, tool: str, folder: Path, seconds: float, *, profile: bool = False) -> Cost:
-        """Measure one run after its warm-up. Raises InvalidRun."""
-        with self.serve() as port, load(tool, folder, port, USERS, profile=profile) as process:
-            wait_for(lambda: self.handled(port) >= WARM_UP_CALLS, process)
-            measured = self._window(port, process, seconds, profile=profile)
-            # Each user may have had one call in flight at the end. Stock Locust counts it as a success.
-            calls = stop(tool, process, folder)
-            if abs(calls - self.handled(port)) > (self.k6_uncounted if tool == "k6" else USERS):
-                raise InvalidRun(f"it counted {calls} calls, and the server {self.handled(port)}")
-        if profile:
-            print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
-        return measured
+    @contextmanager
+    def _running(self, tool: str, *, profile: bool) -> Iterator[Callable[[float], Cost]]:
+        """Warm a tool up, and yield the function that measures it for some seconds. Raises InvalidRun."""
+        with tempfile.TemporaryDirectory(prefix="calls-") as name:
+            self.prepare(folder := Path(name))
+            with self.serve() as port, load(tool, folder, port, USERS, profile=profile) as process:
+                wait_for(lambda: self.handled(port) >= WARM_UP_CALLS, process)
+                yield partial(self._window, port, process, profile=profile)
+                # Each user may have had one call in flight at the end. Stock Locust counts it as a success.
+                calls = stop(tool, process, folder)
+                if abs(calls - self.handled(port)) > (self.k6_uncounted if tool == "k6" else USERS):
+                    raise InvalidRun(f"it counted {calls} calls, and the server {self.handled(port)}")
+            if profile:
+                print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
+
+    def _together(self, tools: Sequence[str], arguments: argparse.Namespace) -> list[dict[str, Cost]]:
+        """Return the costs of each round, by tool. Raises InvalidRun."""
+        rounds = []
+        with ExitStack() as stack, ThreadPoolExecutor(len(tools)) as pool:
+            runs = (self._running(tool, profile=arguments.profile and tool == "swarmproof") for tool in tools)
+            windows = [stack.enter_context(run) for run in runs]
+            for number in range(1, arguments.rounds + 1):
+                costs = pool.map(lambda window: window(arguments.seconds), windows)
+                rounds.append(dict(zip(tools, costs, strict=True)))
+                for tool, cost in rounds[-1].items():
+                    print(f"round {number}, {tool}: {cost.cpu_us:.1f} µs, {cost.per_second:,.0f}/s", file=sys.stderr)
+        return rounds
 
     def _window(self, port: int, process: "subprocess.Popen[bytes]", seconds: float, *, profile: bool) -> Cost:
         clock = ~process.pid << 3 | 2  # Linux's clock_getcpuclockid
@@ -135,46 +157,42 @@ class Benchmark:
             process.send_signal(signal.SIGUSR2)
         return measured
 
-    def table(self, results: dict[str, list[Cost]]) -> str:
-        """The median of each tool's rounds, their range, and the ratio to k6."""
-        medians = {tool: median(one.cpu_us for one in costs) for tool, costs in results.items()}
-        lines = ["| tool | µs of CPU per call | range | calls a second | x k6 |", "|---|--:|--:|--:|--:|"]
-        for tool, costs in results.items():
-            spread = f"{min(costs).cpu_us:.0f} to {max(costs).cpu_us:.0f}"
-            ratio = f"{medians[tool] / medians['k6']:.2f}" if "k6" in medians else ""
-            rate = median(one.per_second for one in costs)
-            lines.append(f"| {self.titles[tool]} | {medians[tool]:.0f} | {spread} | {rate:,.0f} | {ratio} |")
+    def table(self, results: dict[str, list[dict[str, Cost]]]) -> str:
+        """The medians of each tool's rounds, and the range of its ratios to k6."""
+        lines = ["| tool | µs of CPU per call | k6 beside it | x k6 |", "|---|--:|--:|--:|"]
+        for tool, rounds in results.items():
+            peer = ratio = ""
+            if tool != "k6" and "k6" in rounds[0]:
+                peer = f"{median(costs['k6'].cpu_us for costs in rounds):.0f}"
+                ratio = median_and_range([costs[tool].cpu_us / costs["k6"].cpu_us for costs in rounds])
+            cpu_us = median(costs[tool].cpu_us for costs in rounds)
+            lines.append(f"| {self.titles[tool]} | {cpu_us:.0f} | {peer} | {ratio} |")
         return "\n".join(lines)
 
     def parser(self, description: str) -> argparse.ArgumentParser:
         parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
         parser.add_argument("--tools", nargs="+", choices=list(self.titles), default=list(self.titles))
         parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
-        parser.add_argument("--rounds", type=int, default=3, help="runs of each tool (default: 3)")
+        parser.add_argument("--rounds", type=int, default=3, help="windows of each tool (default: 3)")
         parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
         return parser
 
     def run(self, parser: argparse.ArgumentParser) -> None:
-        """Measure the tools in alternating order, and print the table."""
+        """Measure each tool, beside k6 if that is among them, and print the table."""
         arguments = parser.parse_args()
         if arguments.rounds < 1 or not 0 < arguments.seconds <= 60:
             parser.error("--rounds must be at least 1, and --seconds above 0 and at most 60")
+        if arguments.profile and arguments.rounds > 1:
+            parser.error("--profile needs --rounds 1")
         for program in {self.program, *({"k6"} & set(arguments.tools))}:
             if not shutil.which(program):
                 parser.error(f"{program} was not found on PATH")
         signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the temporary folders are removed
-        results: dict[str, list[Cost]] = {tool: [] for tool in arguments.tools}
-        with tempfile.TemporaryDirectory(prefix="calls-") as name:
-            self.prepare(Path(name))
-            for number in range(1, arguments.rounds + 1):
-                for tool in results if number % 2 else reversed(results):
-                    try:
-                        one = self.cost(
-                            tool, Path(name), arguments.seconds, profile=arguments.profile and tool == "swarmproof"
-                        )
-                    except InvalidRun as problem:
-                        print(problem, file=sys.stderr)
-                        sys.exit(2)
-                    results[tool].append(one)
-                    print(f"round {number}, {tool}: {one.cpu_us:.1f} µs, {one.per_second:,.0f}/s", file=sys.stderr)
+        tools = [tool for tool in arguments.tools if tool != "k6"]
+        peers = ["k6"] if tools and "k6" in arguments.tools else []
+        try:
+            results = {tool: self._together([tool, *peers], arguments) for tool in tools or ["k6"]}
+        except InvalidRun as problem:
+            print(problem, file=sys.stderr)
+            sys.exit(2)
         print(self.table(results))
