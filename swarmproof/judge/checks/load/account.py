@@ -361,4 +361,4 @@ def _describe_cut_tasks(classes: Sequence[ClassLoad], load: LoadInfo) -> Iterato
     recorded = sum(row.task_ends.cut_off for row in classes if not (row.has_load or row.is_holding))
     common = max(scheduled.pop(COMMON, 0), recorded)
     if cut := common + sum(scheduled.values()):
-        yield f"{plural(cut, 'task')} cut off" + " (see --stop-timeout)" * (cut == common and not load.lost_workers)
+        yield f"{plural(cut, 'task')} cut off"
