@@ -143,6 +143,7 @@ class Inbox:
         "_client",
         "_greetings",
         "_iterators",
+        "_previous_by_row",
         "_previous_ns",
         "_row",
         "_session",
@@ -166,6 +167,8 @@ class Inbox:
         #: What arrives before `on_connect` has begun, which may set attributes for `on_push`. None afterwards.
         self._greetings: Backlog | None = None
         self._previous_ns = self._behind_since_ns = self._unchecked_bytes = self._trimmed_at_id = self._share_bytes = 0
+        #: When each row last had a push. The limit of request names bounds their number.
+        self._previous_by_row: dict[str, int] = {}
         #: The requests that wait for a push, oldest first.
         self.exchanges: list[LongExchange] = []
         self.lanes = [client]
@@ -261,6 +264,7 @@ class Inbox:
         if self._session is not connection.session:
             self._session, self._setup_streams = connection.session, ()
             self._previous_ns, self._behind_since_ns = connection.opened_ns, 0
+            self._previous_by_row = dict.fromkeys(self._previous_by_row, connection.opened_ns)
             self._greetings = Backlog(self.limit_bytes) if connector.has_on_connect else None
 
     def _record(self, push: Push, size_bytes: int, now_ns: int) -> None:
@@ -287,13 +291,16 @@ class Inbox:
             connection.is_ready, connector.is_in_push = was_ready and connection.is_open, False
         if connector.is_reader:
             return
+        # Heartbeats must not hide a gap between ticks. The first push of a row has no such gap.
+        operation = recording.operation(name)
+        previous_ns, self._previous_by_row[operation] = self._previous_by_row.get(operation, previous_ns), now_ns
         if failure is not None:
             failure.received = push
             recording.failed(name, since_ns or now_ns, since_ns or now_ns, now_ns, failure)
             return
         if since_ns is None:
             since_ns = previous_ns
-            recorder.evidence.intervals.add(recording.operation(name))
+            recorder.evidence.intervals.add(operation)
         recording.succeeded(name, since_ns, since_ns, now_ns, size_bytes, push.payload)
 
     def _check_for_flood(self) -> None:

@@ -141,6 +141,23 @@ def test_intervals_between_the_servers_messages_are_not_part_of_all(server: Serv
     assert store.histogram().total == 1, "only price"
 
 
+def test_other_pushes_do_not_hide_the_interval_between_two_of_one_name(server: Server) -> None:
+    class Unsubscribed(Subscriber):
+        abstract = True
+        subscriptions = ()
+
+    recorder.gather()
+    recorder.latency.reset()
+    with in_process(Unsubscribed, host(server)) as (user, _):
+        user.client.connect()
+        for name, pause_s in ("trade", 0.2), ("subscribed", 0), ("trade", 0):
+            user.client.inbox.deliver(Push("", json.dumps({name: 1})), 12, False)
+            gevent.sleep(pause_s)
+    store = LatencyStore()
+    store.add(recorder.flush())
+    assert store.histogram("websocket trade").max_us >= store.histogram("websocket subscribed").max_us > 100_000
+
+
 def test_a_connection_that_ends_while_a_user_listens_is_a_failure(server: Server) -> None:
     with in_process(Subscriber, host(server)) as (user, told):
         user.client.send({"op": "leave"})
