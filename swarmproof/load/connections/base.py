@@ -10,7 +10,7 @@ Subclasses do the reading: `Connection` (connection.py) in gevent's event loop, 
 """
 
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
@@ -94,6 +94,7 @@ class BaseConnection:
         "_timed",
         "_timer_runs",
         "_was_answered",
+        "_woken",
         "endpoint",
         "event_loop",
         "failover",
@@ -160,6 +161,7 @@ class BaseConnection:
         self.writing = False  # something is kept in `unsent`
         self._out: list[bytes] = []  # what callers send while it is corked
         self._corked = False
+        self._woken: Iterable[Call] = ()  # while it is corked, an iterator over the callers that have yet to go on
         self._timer_runs = False
 
     @property
@@ -388,11 +390,10 @@ class BaseConnection:
             self._wait_until_sent()
         if not self.is_open:
             raise ConnectionLost(CLOSED_BY_SERVER)
-        pending = self._pending
         call.greenlet = getcurrent()
         call.request_id = request_id
         call.error = None
-        pending[request_id] = call
+        self._pending[request_id] = call
         call.call_ns = monotonic_ns()
         if not self._timer_runs:
             self._start_timer(self.timeout_ns)
@@ -401,8 +402,15 @@ class BaseConnection:
                 self._out.append(data)
             else:
                 self.send(data)
-            wait = self.wait
-            wait()
+            # Switching to the event loop and from there to the next caller would cost twice as much.
+            for answered in self._woken:
+                if (caller := answered.greenlet) is not None:
+                    answered.greenlet = None
+                    caller.switch()
+                    break
+            else:
+                wait = self.wait
+                wait()
         except BaseException:  # killed, or the caller's own gevent.Timeout
             call.greenlet = None
             call.return_ns = monotonic_ns()

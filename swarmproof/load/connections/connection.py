@@ -161,17 +161,18 @@ class Connection(BaseConnection):
         return calls
 
     def _wake(self, calls: list[Call]) -> None:
-        """Let these callers go on, corked."""
+        """Let these callers go on, corked. One that makes its next request wakes the next caller itself."""
         self._corked = True
+        self._woken = woken = iter(calls)
         try:
-            for call in calls:
+            for call in woken:
                 # A caller that an earlier one of this batch made stop waiting has no greenlet any more.
                 caller = call.greenlet
                 if caller is not None:
                     call.greenlet = None
                     caller.switch()
         finally:
-            self._corked = False
+            self._corked, self._woken = False, ()
             out = self._out
             if out and self.is_open:
                 data = out[0] if len(out) == 1 else b"".join(out)
