@@ -191,15 +191,14 @@ class EnvelopeCodec:
         envelopes: list[Envelope] = []
         start, available = 0, len(data)
         limit = self.max_frame_bytes
-        while available - start >= _FRAMED_HEADER_BYTES:
+        while (body := start + _FRAMED_HEADER_BYTES) <= available:
             length, version, msg_type, request_id, timestamp_ms, payload_len = _unpack_framed(data, start)
-            end = start + LENGTH_BYTES + length
+            end = body + payload_len
             if length != HEADER_BYTES + payload_len or length > limit or version == MSGPACK_FIRST_BYTE:
                 break  # not a plain binary envelope: the careful path below decides
             if end > available:
                 break
-            payload = data[start + _FRAMED_HEADER_BYTES : end]
-            envelopes.append(_new_envelope(Envelope, (version, msg_type, request_id, timestamp_ms, payload)))
+            envelopes.append(_new_envelope(Envelope, (version, msg_type, request_id, timestamp_ms, data[body:end])))
             start = end
         if start < available:
             self._receive_rest(data, start, envelopes)

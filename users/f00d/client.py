@@ -87,7 +87,7 @@ class F00DClient(Client):
         fails at once.
         """
         intended_ns = self.pace.intended()
-        if self.recording.refuses(TOGGLE):
+        if self.recording.breaker is not None and self.recording.refuses(TOGGLE):
             self.pace.refused()
             return False
         self._first_call_ns = self._call.return_ns = self._attempts_made = 0
@@ -113,9 +113,9 @@ class F00DClient(Client):
             if not self._first_call_ns:
                 self.pace.refused()  # it was never sent
             return False
-        if self._attempts_made == 1:
+        if samples.collect and self._attempts_made == 1:
             samples.add((return_ns - self._started_ns) / NS_PER_MS)
-        self.recording.succeeded(TOGGLE, intended_ns, call_ns, return_ns, length=len(RAW_ACK))
+        self.recording.succeeded(TOGGLE, intended_ns, call_ns, return_ns, len(RAW_ACK))
         return True
 
     def _attempt_again(self, state: bool) -> None:
@@ -137,7 +137,7 @@ class F00DClient(Client):
                 connection.open(deadline_s=0, attempt_timeout_s=self.connect_timeout_s)
                 if self._reuses:
                     count_connection(self.user, connection.session)
-            msg_id = f"{connection.next_id():016x}"
+            msg_id = connection.next_id().to_bytes(8).hex()  # faster than formatting
             data = self.heads[state] + msg_id.encode() + PACKET_TAILS[state]
         except ConnectFailed:
             metrics.not_sent.inc()

@@ -8,6 +8,8 @@ from swarmproof.protocols.f00d import FramedAckDecoder, RawAckDecoder
 from swarmproof.records.measurements.violations import ACK
 
 MSG_ID_CHARS: Final = 16
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final = tuple.__new__
 
 
 class RawAck(NamedTuple):
@@ -35,7 +37,7 @@ class RawAckSession(CodecSession):
         self.receive_data = self._receive  # type: ignore[method-assign]
 
     def _receive(self, data: bytes) -> Sequence[RawAck]:
-        return [RawAck(None, ack) for ack in self.codec.receive_data(data)]
+        return [_new_tuple(RawAck, (None, ack)) for ack in self.codec.receive_data(data)]
 
     def example(self, reply: RawAck) -> bytes:
         return reply.data
@@ -65,7 +67,7 @@ class FramedAckSession(CodecSession):
         self.receive_data = self._receive  # type: ignore[method-assign]
 
     def _receive(self, data: bytes) -> Sequence[FramedAck]:
-        return [FramedAck(msg_id) for msg_id in self.codec.receive_data(data)]
+        return [_new_tuple(FramedAck, (msg_id,)) for msg_id in self.codec.receive_data(data)]
 
     def identify(self, request_id: Any) -> int | None:
         if len(request_id) != MSG_ID_CHARS:

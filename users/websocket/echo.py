@@ -26,6 +26,8 @@ BINARY_ID_BYTES: Final = 8
 # Filler of text messages: every character is one byte, so that sizes are what the option says.
 _FILLER: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
 _FILLER_POOL_CHARS: Final = 65_536
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final = tuple.__new__
 
 options.offer("payload_bytes", "depth", "message", "timeout", "connect_deadline", "engine")
 
@@ -50,9 +52,9 @@ class EchoSession(WebSocketSession):
         if not self._has_ids:
             return EchoReply(None, payload)
         if type(payload) is bytes:
-            return EchoReply(int.from_bytes(payload[:BINARY_ID_BYTES], "big"), payload)
+            return _new_tuple(EchoReply, (int.from_bytes(payload[:BINARY_ID_BYTES], "big"), payload))
         try:
-            return EchoReply(int(payload[:TEXT_ID_CHARS], 16), payload)
+            return _new_tuple(EchoReply, (int(payload[:TEXT_ID_CHARS], 16), payload))
         except ValueError:
             return EchoReply(None, payload)
 
@@ -90,7 +92,7 @@ class WebSocketEchoClient(Client):
             start = request_id.to_bytes(BINARY_ID_BYTES, "big") if self.has_ids else b""
             message = start + random.randbytes(self._size_bytes - len(start))
         else:
-            message = f"{request_id:016x}" if self.has_ids else ""
+            message = request_id.to_bytes(BINARY_ID_BYTES).hex() if self.has_ids else ""  # faster than formatting
             message += self._random_text(self._size_bytes - len(message))
         session: Any = self.connection.session
         return request_id, session.frame(message), message

@@ -39,10 +39,10 @@ class Wrong(NamedTuple):
 
 def wrong_result(expect: Any, result: Any) -> Wrong | None:
     """Compare a call's result with a value, a type, a dict of paths and values, or a function."""
+    if type(expect) is FunctionType or (type(expect) is not dict and _is_function(expect)):
+        return ask(expect, result, _NO_FINDINGS)
     if type(expect) in _DICTS_OF_PATHS and expect:
         return wrong_fields(expect, result)
-    if type(expect) is FunctionType or _is_function(expect):
-        return ask(expect, result, _NO_FINDINGS)
     if _matches(expect, result):
         return None
     if isinstance(expect, type):
@@ -122,7 +122,7 @@ def field(body: Any, path: str) -> Any:
 
 
 def ask(
-    function: Any, response: Any, passed_on: tuple[type[Exception], ...] = (), *, needs_answer: bool = False
+    function: Any, response: Any, passed_on: tuple[type[Exception], ...] = (), needs_answer: bool = False
 ) -> Wrong | None:
     """Call a script's check. Its exceptions are findings, except those in `passed_on`."""
     try:
