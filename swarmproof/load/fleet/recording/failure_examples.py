@@ -47,6 +47,8 @@ class _Turn:
 
     is_due: bool = False
     granted_ns: int = 0
+    #: Whether it has failed since the latest delta.
+    is_waiting: bool = False
 
 
 class _Fingerprints:
@@ -87,7 +89,8 @@ class FailureExamples:
         self._credit_ns = min(0, self._credit_ns) + int((self._cpu_ns - before_ns) * _CPU_SHARE)
         for turn in nsmallest(_TURNS, self._waiting, key=lambda turn: turn.granted_ns):
             turn.is_due, turn.granted_ns = True, self._taken_ns
-        self._waiting.clear()
+        while self._waiting:
+            self._waiting.pop().is_waiting = False
         return [example.to_json() for example in new]
 
     def add(self, request_type: Any, name: Any, error: Any, response: Any = None, took_ms: Any = None) -> None:
@@ -102,9 +105,7 @@ class FailureExamples:
                 text = arguments[0][:LINE_CHARS] if type(arguments[0]) is str else ""
                 text = f"{type(error).__name__} {getattr(reply, 'status_code', '')} {text}"
             known = self._requests.get((request_type, name)) or self._fingerprints_of(request_type, name)
-            self._waiting.add(turn := known.turn)
-            if turn.is_due:
-                turn.is_due = False
+            if not known.turn.is_waiting and self._enqueue(known.turn):
                 self._examine(request_type, name, error, response, took_ms, may_repeat=True)
                 return
             if len(body) > REPLY_CHARS:
@@ -161,8 +162,12 @@ class FailureExamples:
     def _take_turn(self, turns: dict[object, _Turn], key: object) -> bool:
         if not recorder.run or (key not in turns and len(turns) >= MAX_EXAMPLES):
             return False
-        self._waiting.add(turn := turns.get(key) or turns.setdefault(key, _Turn(is_due=True)))
-        was_due, turn.is_due = turn.is_due, False
+        return self._enqueue(turns.get(key) or turns.setdefault(key, _Turn(is_due=True)))
+
+    def _enqueue(self, turn: _Turn) -> bool:
+        """Ask for a further turn, and return whether one was due."""
+        self._waiting.add(turn)
+        was_due, turn.is_due, turn.is_waiting = turn.is_due, False, True
         return was_due
 
     def _fingerprints_of(self, request_type: Any, name: Any) -> _Fingerprints:
