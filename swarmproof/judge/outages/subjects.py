@@ -13,7 +13,7 @@ from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import OK, LatencyStore
-from swarmproof.records.measurements.request_names import VARIABLE, covers, is_folded
+from swarmproof.records.measurements.request_names import covers, is_folded, without_ids
 from swarmproof.records.measurements.roles import LISTEN, Role, is_http
 from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.run.run_info import RunInfo
@@ -165,7 +165,7 @@ def _is_setup(latency: LatencyStore, name: str) -> bool:
 def _subjects(latency: LatencyStore, examined: list[str]) -> dict[str, list[str]]:
     """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
     counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
-    shapes = {name: VARIABLE.sub("*", name) for name, count in counts.items() if count < BUSY}
+    shapes = {name: without_ids(name) for name, count in counts.items() if count < BUSY}
     alike = Counter(shapes.values())
     one_offs = sum(count <= _ONE_OFF for count in counts.values())
     families: dict[str, list[str]] = defaultdict(list)

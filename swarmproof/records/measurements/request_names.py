@@ -100,12 +100,17 @@ class RequestNames:
             return True
         if self._counted >= self.limit + self.limit // 2:
             return False
-        shape = VARIABLE.sub("#", operation)
+        shape = without_ids(operation)
         if self._counted >= self.limit and shape in self._shapes:
             return False
         self._shapes.add(shape)
         self._counted += 1
         return True
+
+
+def without_ids(text: str) -> str:
+    """Replace the query and each word with a digit. This is the only rule that finds ids in a single name."""
+    return VARIABLE.sub(ANY_ID, text)
 
 
 def is_folded(operation: str) -> bool:

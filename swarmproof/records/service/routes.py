@@ -4,7 +4,7 @@ import functools
 from collections import Counter
 from typing import Any, Final, NamedTuple
 
-from swarmproof.records.measurements.request_names import VARIABLE
+from swarmproof.records.measurements.request_names import without_ids
 
 #: Stands for destinations that do not repeat, such as the page of each new object.
 NEW_PAGES: Final = "(new pages)"
@@ -20,7 +20,7 @@ def route_of(name: str) -> str:
     ('GET /items/#', 'f00d toggle', '/orders/#/done')
     """
     start = name.find(" ") + 1
-    return name[:start] + VARIABLE.sub("#", name[start:])
+    return name[:start] + without_ids(name[start:])
 
 
 class Destination(NamedTuple):

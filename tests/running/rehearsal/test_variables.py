@@ -3,9 +3,10 @@
 import runpy
 
 import pytest
+from gevent.queue import Empty, Queue
 
 from swarmproof.load.rehearsal.hooks import Rehearsal
-from swarmproof.load.rehearsal.variables import values_at
+from swarmproof.load.rehearsal.variables import script_frames, values_at
 
 HEAD = """
 class Thing:
@@ -45,3 +46,10 @@ def test_a_row_of_a_feed_is_only_named(tmp_path, monkeypatch):
     (text,) = values_at(raised.value)
     assert "accounts.csv" in text
     assert "hunter" not in text
+
+
+def test_compiled_frames_are_not_the_scripts():
+    with pytest.raises(Empty) as caught:
+        Queue().get_nowait()
+    assert len(caught.traceback) > 1
+    assert [frame.f_code.co_filename for frame, _ in script_frames(caught.value)] == [__file__]

@@ -30,7 +30,7 @@ from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
-from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, VARIABLE, is_folded
+from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, is_folded, without_ids
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.load_kinds import NARROW_IDS, REFUSED_CERTIFICATE, UNRETURNED_IDS
@@ -201,7 +201,9 @@ class FailedLoad:
         # By the form of a name, such as "GET /items/#": the counts of each such name in each class.
         similar: dict[str, list[Sequence[int]]] = defaultdict(list)
         for name, counts in self._all.items():
-            similar[_form(name)] += [requests[name] for requests in parts.values() if name in requests] or [counts]
+            similar[without_ids(name)] += [requests[name] for requests in parts.values() if name in requests] or [
+                counts
+            ]
         left = {name for name in self._all if self._latency.evidence.role_of(name) in (Role.REQUEST, Role.SETUP)}
         left = left.difference(skipped, self._answered_wrongly)
         for class_name, requests in {"": self._all, **(parts if len(parts) > 1 else {})}.items():
@@ -211,7 +213,7 @@ class FailedLoad:
             routes = self._routes({name: count for name, count in attempts.items() if name not in expected}, requests)
             for subject, names in (*routes.items(), *((name, [name]) for name in sorted(attempts, key=is_folded))):
                 count = sum(attempts[name] for name in names if name in left)
-                rows = [row for form in set(map(_form, names)) for row in similar[form]]
+                rows = [row for form in set(map(without_ids, names)) for row in similar[form]]
                 if subject in expected:  # the folded row has the further URLs of a tolerated route
                     left.discard(_folded_row(subject))
                 if _is_systematic(count, rows) and not all(map(self._only_met_faults, names)):
@@ -221,13 +223,13 @@ class FailedLoad:
     def _routes(self, attempts: Mapping[str, int], requests: _Requests) -> dict[str, list[str]]:
         """Group failed names. Those that differ in words, and each failed repeatedly, are different pages."""
         working = [name for name, counts in requests.items() if counts[OK] or name in self._answered_wrongly]
-        forms = Counter(map(_form, working))
+        forms = Counter(map(without_ids, working))
         # The successes of a folded row are the route's, unless other URLs with ids account for them.
-        explained = {_folded_row(name) for name in working if forms[_form(name)] > 1 or sum(requests[name]) == 1}
+        explained = {_folded_row(name) for name in working if forms[without_ids(name)] > 1 or sum(requests[name]) == 1}
         return {
             route: names
             for route, names in failed_routes(attempts, working).items()
-            if len(set(map(_form, names))) < len(names) or any(attempts[name] < REPEATED for name in names)
+            if len(set(map(without_ids, names))) < len(names) or any(attempts[name] < REPEATED for name in names)
             if _folded_row(route) in explained or _folded_row(route) not in working
         }
 
@@ -305,10 +307,6 @@ def _is_systematic(failures: int, similar: Sequence[Sequence[int]]) -> bool:
     succeeded = sum(counts[OK] for counts in similar)
     share = failed / (failed + succeeded) if succeeded else 0.0
     return failures >= REPEATED and share**failures * len(similar) < _CHANCE
-
-
-def _form(name: str) -> str:
-    return VARIABLE.sub("#", name)
 
 
 def _folded_row(name: str) -> str:

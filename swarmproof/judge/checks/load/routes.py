@@ -1,7 +1,8 @@
 """Finds the routes that never worked among request names with ids, such as `PUT /notes/#`.
 
-An id is whatever differs between the failed names, so it can have any form. A route is found only if no name that
-it covers has succeeded. `/v2/notes/#` is therefore found beside a working `/v1/notes/#`.
+`without_ids` decides what looks like an id. With all names at hand, this search also keeps a part that never varies,
+and folds words that do. A route is found only if no name that it covers has succeeded. `/v2/notes/#` is therefore found
+beside a working `/v1/notes/#`.
 """
 
 from collections import defaultdict
@@ -9,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable
 from functools import cache
 from typing import Final
 
-from swarmproof.records.measurements.request_names import ANY_ID, covers, name_parts
+from swarmproof.records.measurements.request_names import ANY_ID, covers, name_parts, without_ids
 
 #: A request name that failed less often is a rare task or a one-off URL.
 REPEATED: Final = 3
@@ -30,9 +31,9 @@ def failed_routes(failed: Iterable[str], working: Iterable[str]) -> dict[str, li
         columns = list(zip(*parts.values(), strict=True))
         place = next((index for index in range(place, len(columns)) if len(set(columns[index])) > 1), 0)
         if not place:
-            route = _route_of(names)
+            route = _common_pattern(names)
             return () if any(covers(route, name) for name in working) else (names,)
-        found = search(frozenset(name for name in names if any(map(str.isdigit, parts[name][place]))), place + 1)
+        found = search(frozenset(name for name in names if ANY_ID in without_ids(parts[name][place])), place + 1)
         for alike in _grouped(names.difference(*found), lambda name: parts[name][place]):
             found += search(alike, place + 1)
         rest = names.difference(*found)
@@ -43,7 +44,7 @@ def failed_routes(failed: Iterable[str], working: Iterable[str]) -> dict[str, li
 
     for alike in _grouped(failed, lambda name: (name_parts(name)[0], name_parts(name)[1::2])):
         left = set(alike)
-        for route in map(_route_of, search(alike, 1)):
+        for route in map(_common_pattern, search(alike, 1)):
             # A random id can happen to have no digit.
             if members := sorted(name for name in left if covers(route, name)):
                 routes[route] = members
@@ -58,6 +59,6 @@ def _grouped(names: Iterable[str], key: Callable[[str], Hashable]) -> list[_Name
     return list(map(frozenset, groups.values()))
 
 
-def _route_of(names: _Names) -> str:
+def _common_pattern(names: _Names) -> str:
     columns = zip(*map(name_parts, names), strict=True)
     return "".join(column[0] if len(set(column)) == 1 else ANY_ID for column in columns)

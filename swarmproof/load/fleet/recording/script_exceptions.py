@@ -8,6 +8,7 @@ import sysconfig
 import time
 import traceback
 from collections.abc import Callable
+from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from types import FrameType, TracebackType
 from typing import Any, Final
@@ -35,6 +36,7 @@ from swarmproof.targets.stores.answering import error_listeners
 #: An assert in one of these, called by our clients, is about the codec and not about the server.
 _OF_CODECS: Final = frozenset({"encode", "_encode", "receive_data"})
 
+_COMPILED: Final = tuple(EXTENSION_SUFFIXES)
 _HOMES: Final = {Path(__file__).parents[4], Path(__file__).resolve().parents[4]}
 _is_our_file: Final = in_folders(
     home / name for home in _HOMES for name in ("protocols", "records", "swarmproof", "users")
@@ -154,7 +156,8 @@ def is_ours(frame: FrameType) -> bool:
 
 def is_users(frame: FrameType) -> bool:
     """Whether the frame runs the scenario's code, and not that of swarmproof, Python or an installed library."""
-    return is_users_file(frame.f_code.co_filename)
+    # The frames of compiled modules, such as gevent's, have relative file names like those of a script.
+    return is_users_file(frame.f_code.co_filename) and not str(frame.f_globals.get("__file__")).endswith(_COMPILED)
 
 
 def is_users_file(name: str) -> bool:

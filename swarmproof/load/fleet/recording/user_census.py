@@ -305,8 +305,6 @@ def _detail_of(failure: Failure) -> str:
 
 def _script_line(error: BaseException | None) -> str:
     steps = [step for step in traceback.walk_tb(error.__traceback__ if error else None) if is_users(step[0])]
-    # The frames of gevent's compiled modules have relative file names, like those of a script.
-    steps = [step for step in steps if not str(step[0].f_globals.get("__name__")).startswith("gevent.")]
     return next((f"{Path(frame.f_code.co_filename).name}:{number}" for frame, number in reversed(steps)), "")
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 from urllib.parse import parse_qsl, urljoin, urlsplit
 
 from swarmproof.load.locust_adapter.http_clients.responses import sent_line
-from swarmproof.records.measurements.request_names import VARIABLE
+from swarmproof.records.measurements.request_names import without_ids
 from swarmproof.records.service.routes import Destination
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
@@ -55,7 +55,7 @@ def destination_of(asked: str, reached: str, *, is_read: bool = False) -> Destin
         return None
     if wanted <= got:
         return None
-    names = sorted({VARIABLE.sub("#", name) for name, _ in got if name.isprintable()})
+    names = sorted({without_ids(name) for name, _ in got if name.isprintable()})
     return Destination(f"{last or '/'}?" + "&".join(f"{name}=#" for name in names), is_same_path=True)
 
 
