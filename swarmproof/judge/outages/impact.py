@@ -100,11 +100,21 @@ class Outages:
             is_push = self.requests.latency.evidence.role_of(found.name) is Role.PUSH
             if is_push and any(_bounds_recovery(found, impact) for impact in near):
                 continue
+            if found.is_suspicion and self._are_dropped_listeners(found.name):
+                continue
             # The warm-up of --reset-stats does not excuse a name that worked and then broke.
             may_be_cold = found.is_suspicion or (found.has_ended and (found.is_cold_start or found.is_doubtful))
             is_cold = may_be_cold and found.last_s <= warm_s + 1
             if not is_cold and found.symptom != TOO_RARE and not any(_is_covered(found, impact) for impact in near):
                 yield found
+
+    def _are_dropped_listeners(self, name: str) -> bool:
+        """Whether waits for pushes failed only during faults. Their row has no successes, so the users decide."""
+        return self.requests.counts_only_failures(name) and all(
+            any(impact.users.affected and impact.first <= at_s <= impact.healed_s for impact in self.impacts)
+            for at_s, _, (_, failed, unknown, _) in self.requests.latency.counts_by_second(name)
+            if failed or unknown
+        )
 
 
 def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident], exact: UserHistory | None) -> None:
