@@ -164,6 +164,8 @@ class Impact:
     #: Empty unless the run recorded which users were served.
     users: UserRecovery = field(default_factory=UserRecovery)
     unserved: list[UnservedUsers] = field(default_factory=list)
+    #: The users that have had none of their regular pushes since the fault, for too short a time to call them lost.
+    waiting: list[UnservedUsers] = field(default_factory=list)
     #: By name, the least and the most recovery time of the users that kept failing or waiting.
     user_bounds_s: dict[str, tuple[float, float]] = field(default_factory=dict)
 

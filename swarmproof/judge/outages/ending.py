@@ -14,7 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
 from swarmproof.judge.outages.closing import Closing, have_stopped
-from swarmproof.judge.outages.detection import Impact, Outage, State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.subjects import Requests
@@ -45,6 +45,7 @@ class Wait(Enum):
     DEADLINE = "the recovery deadline"
     REQUESTS = "more requests"
     RECOVERY = "the recovery"
+    PUSH = "the next push"
     RELAPSE = "a possible relapse"
 
 
@@ -105,6 +106,11 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
         return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
     if closing.whole.good and not _has_enough(closing.whole, deadline_s, WANTED):
         return wait(Wait.REQUESTS, (), cap_s)
+    rows = (users.example for impact in found.impacts for users in impact.waiting)
+    names = [requests.subject_of(row.name) for row in rows if row.end_s >= now_s - RELAPSE_S]
+    pushes = wait(Wait.PUSH, [name for name in names if not requests.expects_no_recovery(name)], MAX_CLOSING_S)
+    if pushes.names and not pushes.is_capped:
+        return pushes
     lacking = [name for name in _lacking(closing, deadline_s, last.bound_s) if not requests.counts_only_failures(name)]
     rare = wait(Wait.REQUESTS, [name for name in lacking if not requests.is_done(name)], min(RARE_WATCH_S, cap_s))
     return rare if rare.names and not rare.is_capped else None

@@ -50,6 +50,10 @@ class UserRecovery(JsonRecord):
     #: By when the last of `served_again` was served, and until when one failed or waited. Both count from the fault.
     after_s: float | None = None
     at_least_s: float | None = None
+    #: Those that were still waiting for a regular push, but not for long enough to count as `unserved`.
+    waiting: int = 0
+    #: Those that had a connection again, but got no reply or push on it other than a greeting.
+    reconnected: int = 0
 
 
 class RecoveryTime(JsonRecord):

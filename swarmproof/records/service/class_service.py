@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT, Evidence
-from swarmproof.records.service.interruptions import Folder
+from swarmproof.records.service.interruptions import Folder, Interruption
 from swarmproof.records.service.rhythm import Peers
 from swarmproof.records.service.routes import NEW_PAGES
 
@@ -32,6 +32,9 @@ class ClassService:
         #: When the users were told to stop; 0 until then.
         self.stopped_ns = 0
         self.ended = Folder()
+        #: The gaps that the current report has found, by route and second. All listeners of a rare push are in one
+        #: nearly all the time, so they are only counted.
+        self.gaps: dict[tuple[str, int], Interruption] = {}
         self.unserved: Counter[int] = Counter()
         self.active_users = self.longest_idle_ns = 0
 
@@ -79,6 +82,8 @@ class ProcessService:
             if not number % _USERS_IN_A_PART:
                 yield
         for shared in self._classes.values():
+            while shared.gaps:
+                folder.add(shared.gaps.popitem()[1])
             shared.report(evidence)
         if (rows := folder.rows()) or self._had_open:
             evidence.interruptions.set_open(process, now_ns / NS_PER_S, rows)

@@ -29,10 +29,14 @@ class InterruptionKind(StrEnum):
     FAILURE = "failure"
     #: A request that took far longer than usual.
     WAIT = "wait"
-    #: From a lost or refused connection until the next connection, reply or push.
+    #: From a lost or refused connection until the next connection, reply or push. A connection is no service, so the
+    #: row then waits for its `resumed_s`. It has none if the user stops first, or loses that connection too at `end_s`.
     CONNECTION = "connection"
     #: Regular pushes, or events of a stream, were overdue.
     PUSH = "push"
+    #: No interruption yet: the user was between two regular pushes at `end_s`, and got the first at `noticed_s`.
+    #: Only the judge knows whether a fault came after that one.
+    GAP = "gap"
     #: Requests led to another page than before.
     REDIRECT = "redirect"
     #: When the user stopped, it had got nothing for unusually long, without any of the above. The script may intend it.
@@ -109,10 +113,16 @@ class Interruption:
     @property
     def leaves_unserved(self) -> bool:
         """Whether its users count as unserved while it lasts. A route that has never worked beside others does not."""
-        if self.was_regular and self.kind is not InterruptionKind.SILENCE:
+        if self.was_regular and self.kind not in (InterruptionKind.SILENCE, InterruptionKind.GAP):
             return self.resumed_s is None or self.has_relapsed
         has_failed = self.kind in (InterruptionKind.FAILURE, InterruptionKind.CONNECTION)
         return has_failed and self.resumed_s is None and not self.has_relapsed
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether its users were still waiting at `end_s`, and had been throughout."""
+        is_unended = self.ending in (InterruptionEnd.OPEN, InterruptionEnd.EXCUSED)
+        return is_unended and self.activity is Activity.WAITING and self.resumed_s is None and not self.has_relapsed
 
     def absorb(self, other: "Interruption") -> None:
         """Add a row that differs only in its times and counts."""

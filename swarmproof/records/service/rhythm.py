@@ -51,6 +51,21 @@ class Rhythm:
     stream: Stream | None = None
     #: The latest silence that ended by itself, without a failure or a new connection.
     lull_ns: int = 0
+    #: Until when a push may only be the snapshot that follows a reconnection, and the latest push before that.
+    snapshot_until_ns: int = 0
+    earlier_ns: int = 0
+
+    @property
+    def news_ns(self) -> int:
+        """The latest push that cannot have been such a snapshot."""
+        return self.last_ns if self.last_ns > self.snapshot_until_ns else self.earlier_ns
+
+    def expect_snapshot(self, at_ns: int) -> None:
+        self.earlier_ns, self.snapshot_until_ns = self.news_ns, at_ns + LONG_NS
+
+    def is_listening(self, now_ns: int) -> bool:
+        """Being stopped also ends a user's listening, so a pause that has only just begun does not count."""
+        return not 0 < self.paused_ns < now_ns - LONG_NS
 
     def silence_ns(self, now_ns: int) -> int:
         return (self.paused_ns or now_ns) - self.last_ns - self.excused_ns

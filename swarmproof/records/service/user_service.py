@@ -56,6 +56,7 @@ class UserService:
         "_noticed_s",
         "_open",
         "_path",
+        "_reconnected",
         "_replies",
         "_rhythms",
         "_seen_ns",
@@ -89,6 +90,8 @@ class UserService:
         #: Like `working`, for names that are always redirected: the path, and its destination.
         self._settled: dict[str, tuple[str, str]] | None = None
         self._is_settled = False
+        #: The interruption that a new connection has ended, until the user is served again.
+        self._reconnected: Interruption | None = None
         self._noticed_s: float | None = None
         self._closed_ns = self._connected_ns = self._failed_ns = self._idle_since_ns = self._counted_s = 0
         self._was_asleep = False
@@ -148,6 +151,8 @@ class UserService:
             self._learn(route, replies, return_ns - call_ns)
         if self._open:
             self._resume(route, return_ns)
+        if self._reconnected and return_ns >= self._connected_ns:
+            self._settle_reconnection(return_ns)
         destination, self._destination = self._destination, ""
         if destination != replies.destination or (destination and self._open):
             self._follow(name, replies, destination, call_ns, return_ns)
@@ -305,12 +310,23 @@ class UserService:
 
     def note_connection(self, at_ns: int) -> None:
         if not self._closed_ns:
+            if self.is_disconnected:
+                self._reconnected = self._take(_CONNECTION, at_ns)
+                for rhythm in self._rhythms.values():
+                    rhythm.expect_snapshot(at_ns)
             self._connected_ns = at_ns
             self.listen(at_ns)
-            self._end(_CONNECTION, at_ns)
 
     def note_connection_failure(self, name: str, began_ns: int, at_ns: int) -> None:
+        if row := self._reconnected:
+            row.has_relapsed, row.end_s = True, max(row.end_s, at_ns / NS_PER_S)
+            self._settle_reconnection()
         self._fail(_CONNECTION, name, began_ns, at_ns, bool(self.served_ns or self._connected_ns))
+
+    def _settle_reconnection(self, served_ns: int = 0) -> None:
+        if row := self._reconnected:
+            self._reconnected, row.resumed_s = None, served_ns / NS_PER_S or None
+            self._shared.ended.add(row)
 
     def note_push(self, name: str, at_ns: int) -> None:
         """A push, or an event of a stream, has arrived."""
@@ -319,12 +335,14 @@ class UserService:
         route = route_of(name)
         rhythm = self._rhythms.get(route) or self._new_rhythm(name, at_ns)
         is_ordinary = rhythm.is_regular and at_ns - rhythm.last_ns <= rhythm.usual_ns
-        if not is_ordinary or self._open or self.empty_tasks:
+        if not is_ordinary or self._open or self.empty_tasks or self._reconnected:
             self._wake(at_ns)
             self._name = name
             self._note_gap(route, rhythm, at_ns)
             self._end((_FAILURE, route), at_ns)
             self._end(_CONNECTION, at_ns)
+            if rhythm.is_regular or at_ns - self._connected_ns >= LONG_NS:  # otherwise it may be a greeting
+                self._settle_reconnection(at_ns)
         rhythm.last_ns = at_ns
         if at_ns >= self.served_ns:  # noqa: PLR1730 - quicker than `max`
             self.served_ns = at_ns
@@ -348,6 +366,8 @@ class UserService:
         if not self._closed_ns:
             rhythm = self._rhythms.get(route_of(name)) or self._new_rhythm(name, at_ns)
             rhythm.resume(at_ns)
+            if self._failed_ns > self._connected_ns:
+                rhythm.expect_snapshot(at_ns)
             rhythm.stream, rhythm.topic, self._connected_ns = stream, Stream, at_ns
 
     def leave_stream(self, name: str, stream: Stream, at_ns: int) -> None:
@@ -385,6 +405,28 @@ class UserService:
         if is_new:
             row.served_s, row.usual_s = rhythm.last_ns / NS_PER_S, rhythm.usual_ns / NS_PER_S
 
+    def _is_in_gap(self, route: str, rhythm: Rhythm, now_ns: int) -> bool:
+        """Whether it is waiting for a regular push, and no interruption shows since when."""
+        row = self._open.get((_PUSH, route)) if self._open else None
+        if row and row.resumed_s is None and rhythm.news_ns == rhythm.last_ns:
+            return False
+        waited_ns = now_ns - rhythm.news_ns - rhythm.excused_ns
+        return rhythm.is_regular and waited_ns > LONG_NS and rhythm.is_listening(now_ns)
+
+    def _gap(self, rhythm: Rhythm, now_ns: int, ending: InterruptionEnd) -> Interruption:
+        news_s, now_s = rhythm.news_ns / NS_PER_S, now_ns / NS_PER_S
+        times = news_s + rhythm.excused_ns / NS_PER_S, news_s, now_s, now_s, now_s
+        row = Interruption(self._shared.name, InterruptionKind.GAP, rhythm.name, ending, *times)
+        row.usual_s, row.previous_s, row.activity = rhythm.usual_ns / NS_PER_S, self._noticed_s, Activity.WAITING
+        return row
+
+    def _count_gap(self, route: str, rhythm: Rhythm, now_ns: int) -> None:
+        key, gaps = (route, rhythm.news_ns // NS_PER_S), self._shared.gaps
+        if key in gaps:
+            gaps[key].users += 1
+        else:
+            gaps[key] = self._gap(rhythm, now_ns, InterruptionEnd.OPEN)
+
     # -- interruptions ---------------------------------------------------------------------------------------------
 
     def _extend(self, key: _Key, name: str, first_ns: int, at_ns: int, was_regular: bool) -> Interruption:
@@ -403,12 +445,18 @@ class UserService:
         return row
 
     def _end(self, key: _Key, at_ns: int) -> None:
-        if (row := self._open.get(key)) is not None:
-            self._count_unserved(at_ns)
-            del self._open[key]
-            row.ending, row.end_s = InterruptionEnd.SERVED, max(at_ns / NS_PER_S, row.last_s)
-            row.resumed_s, row.activity, row.is_primary = row.resumed_s or row.end_s, Activity.BUSY, False
+        if key in self._open:
+            row = self._take(key, at_ns)
+            row.resumed_s = row.resumed_s or row.end_s
             self._shared.ended.add(row)
+
+    def _take(self, key: _Key, at_ns: int) -> Interruption:
+        """End an open interruption, and return it."""
+        self._count_unserved(at_ns)
+        row = self._open.pop(key)
+        row.ending, row.end_s = InterruptionEnd.SERVED, max(at_ns / NS_PER_S, row.last_s)
+        row.activity, row.is_primary = Activity.BUSY, False
+        return row
 
     def _count_unserved(self, until_ns: int) -> None:
         """Count the user for the seconds that have ended while it was unserved, also if that shows only now.
@@ -431,8 +479,11 @@ class UserService:
                 self._gaps, self._gap_ns = self._gaps + 1, max(self._gap_ns, self.served_ns - self._seen_ns)
             self._seen_ns = self.served_ns
         for route, rhythm in self._rhythms.items():
-            if now_ns - rhythm.last_ns > LONG_NS and rhythm.is_overdue(now_ns) and rhythm.is_up_to_date:
-                self._note_silence(route, rhythm, now_ns)
+            if now_ns - rhythm.last_ns > LONG_NS and rhythm.is_regular and rhythm.is_up_to_date:
+                if rhythm.is_overdue(now_ns):
+                    self._note_silence(route, rhythm, now_ns)
+                if not self._closed_ns and self._is_in_gap(route, rhythm, now_ns):
+                    self._count_gap(route, rhythm, now_ns)
         if not self._open:
             if self._closed_ns:
                 self._shared.watched.discard(self)
@@ -443,9 +494,8 @@ class UserService:
         activity = self._activity()
         for (kind, route), row in self._open.items():
             row.end_s, row.is_primary, row.activity = max(now_ns / NS_PER_S, row.last_s), row is primary, activity
-            if kind is _PUSH:  # being stopped also ends its listening
-                has_left = 0 < self._rhythms[route].paused_ns < now_ns - LONG_NS
-                row.activity = Activity.ASLEEP if has_left else Activity.WAITING
+            if kind is _PUSH:
+                row.activity = Activity.WAITING if self._rhythms[route].is_listening(now_ns) else Activity.ASLEEP
         return rows
 
     def _activity(self) -> Activity:
@@ -461,6 +511,20 @@ class UserService:
             self._closed_ns, self._was_asleep, self.is_asleep = at_ns, self.is_asleep(), bool
             self.forget_working()
             self._note_final_silence()
+            if self._rhythms or self._reconnected:
+                self._note_final_waits(at_ns)
+
+    def _note_final_waits(self, at_ns: int) -> None:
+        """Record what it had not got yet: its next regular pushes, or anything on its new connection."""
+        is_counted = bool(self.open_interruptions(at_ns))
+        for route, rhythm in sorted(self._rhythms.items(), key=lambda item: item[1].news_ns):
+            if rhythm.is_up_to_date and self._is_in_gap(route, rhythm, at_ns):
+                row = self._gap(rhythm, at_ns, InterruptionEnd.EXCUSED)
+                row.is_primary, is_counted = not is_counted, True
+                self._shared.ended.add(row)
+        if self._reconnected:
+            self._reconnected.is_primary = not is_counted
+            self._settle_reconnection()
 
     def _note_final_silence(self) -> None:
         overdue_ns = self.served_ns + overdue_after_ns(self._gap_ns)

@@ -42,7 +42,9 @@ def recovery_time(contents: Contents) -> RecoveryTime:
 def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecovery | None:
     """What a fault did to the users; by default, the worst fault. None if the run did not record that."""
     found = (users for users in recovery_time(contents).users if fault is None or users.fault == fault.id)
-    return max(found, key=lambda users: (users.unserved, users.after_s or 0, users.affected), default=None)
+    return max(
+        found, key=lambda users: (users.unserved, users.waiting, users.after_s or 0, users.affected), default=None
+    )
 
 
 def users_text(contents: Contents, fault: FaultRecord | None = None) -> str:
@@ -64,7 +66,11 @@ def describe_users(users: UserRecovery) -> str:
         outcomes.append(f"{_were(users.redirected)} redirected to {name_some(users.redirected_to, 2)} from then on")
     if others := users.unserved - users.redirected:
         outcomes.append(f"{_were(others)} never served again")
-    if rest := users.affected - users.served_again - users.unserved:
+    if users.waiting:
+        outcomes.append(f"{_were(users.waiting)} still waiting for a push")
+    if users.reconnected:
+        outcomes.append(f"{count(users.reconnected)} reconnected but received nothing more")
+    if rest := users.affected - users.served_again - users.unserved - users.waiting - users.reconnected:
         outcomes.append(f"{count(rest)} left or did not ask again")
     verb = "was" if users.affected == 1 else "were"
     return f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected; {', '.join(outcomes)}"
@@ -86,6 +92,8 @@ def recovery_text(contents: Contents) -> str:
     requests = _requests_text(contents)
     if not (users and users.affected and (requests or users.unserved)):
         return requests
+    if users.reconnected and not users.unserved and only_holds(contents.with_warm_up or contents.latency):
+        return requests  # a connection is all that they want
     text = describe_users(users) + f", in the worst of {some(len(faults), 'fault')}" * (len(faults) > 1)
     after_s, served_s = time.after_s or 0, users.after_s or 0
     if time.first_after_s or after_s > served_s + PRECISE_S:

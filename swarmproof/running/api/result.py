@@ -136,6 +136,10 @@ class AffectedUsers:
     after_s: float | None = None
     #: The time from the fault until one of them last failed or waited.
     at_least_s: float | None = None
+    #: Those that were still waiting for a regular push, but not for long enough to count as `unserved`.
+    waiting: int = 0
+    #: Those that had a connection again, but got no reply or push on it other than a greeting.
+    reconnected: int = 0
 
 
 @dataclass(frozen=True)

@@ -94,7 +94,7 @@ def test_a_reconnect_a_snapshot_pings_and_calls_do_not_replace_pushes(process, u
         user.note_push("push tick", ns(7.1) + number)
     ticks(user, 8, 20, "push ping")
     reply(user, 19)
-    (row,) = [row for row in process.report(20) if row.ending == "open"]
+    (row,) = [row for row in process.report(20) if row.kind == "push"]
     assert (row.name, row.resumed_s, row.activity, row.is_primary) == ("push tick", None, Activity.WAITING, True)
     ticks(user, 20, 22)
     (row,) = [row for row in process.report(22) if row.name == "push tick"]
@@ -107,6 +107,19 @@ def test_greetings_and_rare_pushes_are_never_overdue(process, user, times_s):
     for at_s in times_s:
         user.note_push("push hello", ns(at_s))
     assert not process.report(100)
+
+
+def test_the_listeners_between_two_rare_pushes_are_counted_but_not_unserved(process):
+    users = [process.user() for _ in range(3)]
+    for user in users:
+        for at_s in (10, 20, 30, 40):
+            user.note_push("push alert", ns(at_s))
+    assert [(row.kind, row.noticed_s, row.users) for row in process.report(45)] == [("gap", 40, 3)]
+    users[0].note_push("push alert", ns(50))
+    for user in users:
+        user.close(ns(50))
+    assert [(row.kind, row.noticed_s, row.users) for row in process.report(51)] == [("gap", 40, 2)]
+    assert not process.unserved
 
 
 def test_only_the_time_of_listening_counts(process, user):
@@ -162,7 +175,7 @@ def test_random_pushes_show_only_the_deaf_users(process, deaf):
             pushes.append((at_s, user))
     for at_s, user in sorted(pushes):
         user.note_push("push tick", ns(at_s))
-    rows = [row for row in process.report(45) if row.noticed_s > 16]
+    rows = [row for row in process.report(45) if row.noticed_s > 16 and row.kind == "push"]
     assert 0.95 * deaf <= sum(row.users for row in rows if row.ending == "open") <= deaf
     assert sum(row.users for row in rows if row.ending == "served") <= 2
 

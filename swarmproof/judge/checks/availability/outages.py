@@ -11,7 +11,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
-from swarmproof.judge.checks.availability.unserved_users import never_served
+from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, never_served
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import (
@@ -30,7 +30,7 @@ from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.message_ages import names_with_ages
-from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, Incident
+from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, STALLED, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, is_overloaded, script_cause
 from swarmproof.judge.outages.recovery import PRECISE_S, length_text
 from swarmproof.judge.outages.subjects import in_words
@@ -57,6 +57,7 @@ _REPORT_FAILURES: Final = (
     "see in the server's log why it stopped answering; "
     "for a verdict, give the client a timeout and report its errors as failures of that request"
 )
+_WHY_QUIET: Final = "see in the server's log why it stopped sending on these streams"
 _TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
 
@@ -119,6 +120,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
         seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
         step = "see in the server's log why it still fails"
+        if _has_quiet_streams(outage):
+            seen, step = f"its streams still lacked events {after_s:.0f} s after the heal", _WHY_QUIET
         if _are_rejected(case, names, impact):
             step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
         if _is_overloaded(case, names, impact.deadline_s, impact.stop):
@@ -136,10 +139,18 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             step = "see in the server's log why it stopped pushing"
         elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
+        elif _has_quiet_streams(outage):
+            return Message("had streams that got no more events, so its recovery is not shown", _WHY_QUIET)
         return Message(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
     when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
     when = when if end_s > last.healed_s else "before the fault was healed"
     return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
+
+
+def _has_quiet_streams(outage: Outage) -> bool:
+    """Whether its requests succeeded again, and only what should follow their responses was missing."""
+    symptoms = {part.symptom for part in outage.incidents if not part.has_ended}
+    return bool(symptoms) and symptoms <= {IDLE, STALLED} and not outage.reason
 
 
 def work_beyond_deadline(case: Case, impact: Impact, who: str) -> str:
@@ -413,6 +424,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         text = f"{name} has response times that began before the load, which can hide a hang"
         yield math.inf, Message(text, "record the age of a message with a Metric, and not as a response time")
     yield from _hangs_in_stalls(case)
+    yield from ((math.inf, message) for _, message in awaited_pushes(case))
     if shortage := case.outages.closing.shortage:
         yield math.inf, Message(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:

@@ -40,6 +40,10 @@ def silent_listeners(case: Case) -> Iterator[Observation]:
     for impact in outages.disruptions:
         names += [*impact.unrecovered, *(users.example.name for users in impact.unserved if not users.served_s)]
     covered = set(map(route_of, names))
+    for name, message in awaited_pushes(case):
+        if route_of(name) not in covered and not requests.expects_no_recovery(name):
+            covered.add(route_of(name))
+            yield Observation(SILENCE, name, message.sentence, next_step=message.next_step)
     for lost in lost_pushes(requests):
         name = requests.subject_of(lost.name)
         if route_of(lost.name) not in covered and not requests.expects_no_recovery(name):
@@ -51,6 +55,17 @@ def silent_listeners(case: Case) -> Iterator[Observation]:
             yield Observation.from_message(
                 SILENCE, name, message, round(lost.since_s * NS_PER_S), round(lost.until_s * NS_PER_S)
             )
+
+
+def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
+    """Yield the regular pushes that some users have not had since a fault. Only a longer load can tell why."""
+    for impact in case.outages.disruptions:
+        for row, users, _ in impact.waiting:
+            name = case.outages.requests.subject_of(row.name)
+            share = f"{users} of {plural(max(impact.users.present, users), 'user')}"
+            text = f"{share} got no '{name}' after the {'fault' if case.impacts else 'outage'}"
+            step = f"let the load last longer: these pushes had come up to {row.usual_s:.1f} s apart"
+            yield name, Message(f"{text}, and the load ended too early to tell whether it was lost", step)
 
 
 def never_served(impact: Impact) -> str:
@@ -71,7 +86,7 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
             f"the heal, later than the deadline of {impact.bound_s:g} s",
             "see in the server's log what delayed them, or raise recovery_within_s under [evidence]",
         )
-    symptom, step = _symptom(users, name)
+    symptom, step = _symptom(users, name, is_stream=users.example.name in requests.latency.evidence.streams.by_name)
     if not users.have_given_up:
         if cause := impact.script_cause(requests.latency, users.example.name):
             step = cause.omission.value.text
@@ -84,7 +99,7 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
     )
 
 
-def _symptom(users: UnservedUsers, name: str) -> tuple[str, str]:
+def _symptom(users: UnservedUsers, name: str, *, is_stream: bool) -> tuple[str, str]:
     """Return what the users did, and the next step."""
     row = users.example
     tolerate = f"if that is intended, add --tolerate 'unrecovered{{{name}}}'"
@@ -92,8 +107,12 @@ def _symptom(users: UnservedUsers, name: str) -> tuple[str, str]:
         step = f"if the fault logged them out, keep the sessions or let the script log in again; {tolerate}"
         return f"got redirects from {name} to {row.destination}", step
     if row.kind is InterruptionKind.PUSH:
-        step = f"see in the server's log why it stopped pushing to them, and subscribe in on_connect; {tolerate}"
-        return f"no longer received '{name}'", step
+        what = f"the events of {name}" if is_stream else f"'{name}'"
+        step = "see in the server's log why its regular pushes to them stopped"
+        step += f"{'' if is_stream else ', and subscribe in on_connect'}; {tolerate}"
+        if row.has_relapsed:
+            return f"received {what} far less often than before", step
+        return f"no longer received {what}", step
     if row.kind is InterruptionKind.WAIT:
         return f"kept waiting for {name}", "see in the server's log why these requests hang, or give them a timeout"
     if users.have_given_up or not row.failures:

@@ -15,6 +15,16 @@ from swarmproof.records.service.interruptions import Activity, Interruption, Int
 from swarmproof.records.service.routes import route_of
 
 
+def ordinary_pause_s(
+    lengths_s: Sequence[float], line: Timeline, periods: Sequence[tuple[int | None, int | None]]
+) -> float:
+    """Return the longest pause that is ordinary for a route whose pauses in these periods had these lengths."""
+    if line.latency.evidence.intervals.issuperset(line.request_names):
+        # A few pushes at random times can look regular to one user. Those of all users show how far apart they are.
+        lengths_s = [*lengths_s, *(line.histogram(*period).percentile_us(90) / US_PER_S for period in periods)]
+    return STALL_FACTOR * max(lengths_s, default=0.0)
+
+
 class Background:
     """The `rows` have one class, kind, route and destination. `names` are the request names of that route."""
 
@@ -38,6 +48,10 @@ class Background:
         """Whether the route worked for all who tried it. That stands in for the history of a user who had not."""
         is_broken = any(row.ending is not InterruptionEnd.SERVED and not row.was_regular for row in self._before)
         return self._line.outcomes(None, self._first.first)[OK] > 0 and not is_broken
+
+    def was_expected(self, row: Interruption) -> bool:
+        """Whether its users could expect the route to work."""
+        return row.was_regular or self.had_worked
 
     def is_chance(self, in_a_row: float, users: int) -> bool:
         """Whether one of so many users may meet so many ordinary failures or redirects in a row."""
@@ -69,16 +83,11 @@ class Background:
         ended = (row for row in self._before if row.ending is InterruptionEnd.SERVED)
         lengths_s = [min(row.last_s, self._first.begin_s) - row.first_s for row in ended]
         lengths_s += [row.last_s - row.first_s for row in self._after]
-        poll_s = 0.0
-        if self._rows[0].kind is InterruptionKind.WAIT:
-            line = self._requests.timeline(self._names, usual_until=self._first.first)
-            lengths_s.append(line.usual_times(None, self._first.first).percentile_us(99) / US_PER_S)
-            poll_s = max(line.polls_s.values(), default=0.0)
-        elif self._requests.latency.evidence.intervals.issuperset(self._names):
-            # A few pushes at random times can look regular to one user. Those of all users show how far apart they are.
-            periods = (None, self._first.first), (int(self._calm_s), None)
-            lengths_s += [self._line.histogram(*period).percentile_us(90) / US_PER_S for period in periods]
-        return max(poll_s, STALL_FACTOR * max(lengths_s, default=0.0))
+        if self._rows[0].kind is not InterruptionKind.WAIT:
+            return ordinary_pause_s(lengths_s, self._line, [(None, self._first.first), (int(self._calm_s), None)])
+        line = self._requests.timeline(self._names, usual_until=self._first.first)
+        lengths_s.append(line.usual_times(None, self._first.first).percentile_us(99) / US_PER_S)
+        return max([ordinary_pause_s(lengths_s, line, ()), *line.polls_s.values()])
 
     @cached_property
     def was_pending(self) -> bool:

@@ -17,6 +17,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.rhythm import HISTORY
 
 #: The kinds that consist of attempts. The others are pauses.
 _ATTEMPTS: Final = frozenset({InterruptionKind.FAILURE, InterruptionKind.CONNECTION, InterruptionKind.REDIRECT})
@@ -27,6 +28,10 @@ class Outcome(Enum):
     UNSERVED = auto()
     #: The users left as planned, or did not ask again.
     UNTRIED = auto()
+    #: They had a connection again, but got no reply or push on it.
+    RECONNECTED = auto()
+    #: They have had none of their regular pushes since the fault, but such a pause may be ordinary.
+    WAITING = auto()
 
 
 class Fate(NamedTuple):
@@ -34,7 +39,7 @@ class Fate(NamedTuple):
 
     row: Interruption
     outcome: Outcome
-    #: When its users were served again.
+    #: When its users were served again, or connected again if that was earlier.
     served_s: float = 0.0
     #: Until when they were certainly denied, if they kept failing or waiting.
     denied_s: float = 0.0
@@ -76,7 +81,8 @@ class FaultWindow:
         return filter(None, found)
 
     def _of_attempts(self, row: Interruption, background: Background, *, is_lasting: bool) -> Fate | None:
-        if not (row.was_regular or background.had_worked or row.resumed_s is None):
+        is_over = row.resumed_s is not None or row.ending is InterruptionEnd.SERVED
+        if is_over and not background.was_expected(row):
             return None
         if self.passes_on(row):
             return Fate(row, Outcome.UNTRIED) if self._met_the_fault(row, background) else None
@@ -86,11 +92,20 @@ class FaultWindow:
             return Fate(row, Outcome.UNSERVED, denied_s=self._last_attempt_s(row))
         if not (self._met_the_fault(row, background) or (is_persistent and row.first_s <= self.impact.deadline_s)):
             return None
+        if row.kind is InterruptionKind.CONNECTION and row.ending is InterruptionEnd.SERVED:
+            return self._of_reconnection(row, denied_s)
         if row.resumed_s is not None:
             return Fate(row, Outcome.SERVED, row.resumed_s, denied_s)
         return Fate(
             row, Outcome.UNSERVED if self._has_given_up(row, background) else Outcome.UNTRIED, denied_s=denied_s
         )
+
+    def _of_reconnection(self, row: Interruption, denied_s: float) -> Fate:
+        if not row.has_relapsed:
+            return Fate(row, Outcome.SERVED if row.resumed_s else Outcome.RECONNECTED, row.end_s, denied_s)
+        # If they soon lost the new connection too, the row of that loss has their outcome.
+        is_final = row.end_s >= min(self.impact.next_s, max(self.impact.deadline_s, row.last_s + RELAPSE_S))
+        return Fate(row, Outcome.RECONNECTED if is_final else Outcome.UNTRIED, row.last_s, denied_s)
 
     def _met_the_fault(self, row: Interruption, background: Background) -> bool:
         """A user that slept through the fault meets it with its next request, as when it was logged out."""
@@ -104,7 +119,7 @@ class FaultWindow:
         length_s = row.last_s - row.noticed_s
         if _attempts(row) < least or row.last_s - row.last_noticed_s < HANGS_S:
             return False
-        if not (row.was_regular or background.had_worked):
+        if not background.was_expected(row):
             return False
         # Those during the outage say nothing about whether the later ones are ordinary.
         share = min((row.last_s - self.over_s) / length_s, 1) if row.last_s > self.over_s else 1
@@ -112,7 +127,7 @@ class FaultWindow:
 
     def _keeps_failing(self, row: Interruption, background: Background, *, is_lasting: bool) -> bool:
         until_s = self.impact.deadline_s if self._has_left(row) else self.over_s
-        if self._last_attempt_s(row) <= until_s or not (row.was_regular or background.had_worked):
+        if self._last_attempt_s(row) <= until_s or not background.was_expected(row):
             return False
         return is_lasting or self._is_persistent(row, background, MIN_FAILURES)
 
@@ -129,7 +144,7 @@ class FaultWindow:
 
     def _has_given_up(self, row: Interruption, background: Background) -> bool:
         """Whether users that had been served stopped, idled or were stuck after their last failure."""
-        if row.served_s is None or row.resumed_s is not None:
+        if row.served_s is None or row.resumed_s is not None or row.ending is InterruptionEnd.SERVED:
             return False
         if row.ending is InterruptionEnd.STOPPED:
             return True
@@ -147,6 +162,22 @@ class FaultWindow:
         return row.last_s - took_s - self._stalls.lateness_s(row.last_s)
 
     def _of_pause(self, row: Interruption, background: Background) -> Fate | None:
+        fate = None if row.kind is InterruptionKind.GAP else self._of_unusual_pause(row, background)
+        is_undecided = fate is None or fate.outcome is Outcome.UNTRIED
+        return Fate(row, Outcome.WAITING) if is_undecided and self._awaits_push(row, background) else fate
+
+    def _awaits_push(self, row: Interruption, background: Background) -> bool:
+        """Whether its users got a push regularly until the fault, and have listened for it in vain since then."""
+        impact = self.impact
+        if not row.is_waiting or (self._has_left(row) and row.end_s < impact.deadline_s):
+            return False
+        if row.kind is not InterruptionKind.GAP:
+            return row.kind is InterruptionKind.PUSH and (row.served_s or 0) < self.over_s and not background.runs_dry
+        # A push during the fault will do until the next one is due.
+        since_s = self.over_s if row.last_s - row.first_s > row.usual_s else impact.injected_s + IN_FLIGHT_S
+        return row.noticed_s < since_s and impact.begin_s - HISTORY * row.usual_s <= row.first_s <= impact.deadline_s
+
+    def _of_unusual_pause(self, row: Interruption, background: Background) -> Fate | None:
         impact, length_s = self.impact, (row.resumed_s or row.last_s) - row.first_s
         is_awaited = row.kind is InterruptionKind.PUSH and row.resumed_s is None and not row.has_relapsed
         is_counted = self._requests.latency.evidence.role_of(row.name) is Role.PUSH  # unlike the events of a stream

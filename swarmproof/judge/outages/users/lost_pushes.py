@@ -1,15 +1,15 @@
 """Finds the listeners whose regular pushes ceased for good. The timeline of a name hides them while others get it."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import NamedTuple
 
-from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.detection import RELAPSE_S
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
+from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.judge.outages.users.background import ordinary_pause_s
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
 
@@ -31,26 +31,16 @@ def lost_pushes(requests: Requests) -> Iterator[LostPushes]:
         if row.kind is InterruptionKind.PUSH and evidence.load.is_attributed(row.class_name):
             routes[route_of(row.name)].append(row)
     for rows in routes.values():
-        least_s = max(RELAPSE_S, STALL_FACTOR * _ordinary_pause_s(rows, requests))
+        ended_s = [row.last_s - row.first_s for row in rows if row.ending is InterruptionEnd.SERVED]
+        line = Timeline(requests.latency, sorted({row.name for row in rows}))
+        least_s = max(RELAPSE_S, ordinary_pause_s(ended_s, line, [(None, None)]))
         lost = [
             row
-            for row in filter(_is_waiting, rows)
-            if row.last_s - row.first_s - evidence.stalls.delay_s(row.first_s, row.last_s) > least_s
+            for row in rows
+            if row.is_waiting and row.last_s - row.first_s - evidence.stalls.delay_s(row.first_s, row.last_s) > least_s
         ]
         if users := sum(row.users for row in lost):
             accounts = (evidence.load.classes[name] for name in {row.class_name for row in lost})
             present = sum(max(account.running.values(), default=0) for account in accounts)
             period = min(row.first_s for row in lost), max(row.end_s for row in lost)
             yield LostPushes(lost[0].name, users, max(present, users), *period)
-
-
-def _is_waiting(row: Interruption) -> bool:
-    is_unended = row.ending in (InterruptionEnd.OPEN, InterruptionEnd.EXCUSED)
-    return is_unended and row.activity is Activity.WAITING and row.resumed_s is None and not row.has_relapsed
-
-
-def _ordinary_pause_s(rows: Sequence[Interruption], requests: Requests) -> float:
-    """A few pushes at random times can look regular to one user. Those of all users show how far apart they are."""
-    timed = list({row.name for row in rows} & requests.latency.evidence.intervals)
-    interval_s = Timeline(requests.latency, timed).histogram(None, None).percentile_us(90) / US_PER_S
-    return max([interval_s, *(row.last_s - row.first_s for row in rows if row.ending is InterruptionEnd.SERVED)])

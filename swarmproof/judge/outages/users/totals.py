@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
@@ -46,6 +47,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     for window in windows:
         window.impact.users = _count(window, fates[window])
         window.impact.unserved = list(_unserved(window.impact, fates[window]))
+        window.impact.waiting = list(_waiting(fates[window]))
         _add_bounds(window, fates[window], requests)
 
 
@@ -72,12 +74,20 @@ def _by_window(rows: Sequence[Interruption], windows: Sequence[FaultWindow]) -> 
 
 def _count(window: FaultWindow, fates: Sequence[Fate]) -> UserRecovery:
     impact = window.impact
-    lost = [fate.row for fate in fates if fate.outcome is Outcome.UNSERVED]
+
+    def having(outcome: Outcome) -> list[Interruption]:
+        return [fate.row for fate in fates if fate.outcome is outcome]
+
+    lost = having(Outcome.UNSERVED)
     redirected = [row for row in lost if row.kind is InterruptionKind.REDIRECT]
+    # A pause that may be ordinary does not make a user affected.
+    listening = [row for row in having(Outcome.WAITING) if (row.previous_s or 0) >= impact.begin_s]
     # One that the next fault took over may have been served in between.
-    waiting = [fate.row for fate in fates if fate.outcome is Outcome.UNTRIED and not fate.row.has_relapsed]
-    unserved, not_served = _users_left_with(lost), _users_left_with([*lost, *waiting])
-    rows = [fate.row for fate in fates]
+    untried = [row for row in having(Outcome.UNTRIED) if not row.has_relapsed]
+    # A user with several outcomes counts for the first of these.
+    worst_first = accumulate([lost, listening, having(Outcome.RECONNECTED), untried])
+    unserved, with_waiting, with_reconnected, not_served = map(_users_left_with, worst_first)
+    rows = [fate.row for fate in fates if fate.outcome is not Outcome.WAITING]
     first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
     carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
     affected = max(first, min(first + carried, window.present), not_served, *(row.users for row in rows))
@@ -88,9 +98,11 @@ def _count(window: FaultWindow, fates: Sequence[Fate]) -> UserRecovery:
         affected=affected,
         served_again=affected - not_served if served else 0,
         unserved=unserved,
+        waiting=with_waiting - unserved,
+        reconnected=with_reconnected - with_waiting,
         redirected=_users_left_with(redirected),
         redirected_to=sorted({row.destination for row in redirected}),
-        after_s=max((_took_s(impact, fate.row, fate.served_s) for fate in served), default=None),
+        after_s=max((_took_s(impact, fate.row, fate.row.resumed_s or fate.served_s) for fate in served), default=None),
         at_least_s=max((_took_s(impact, fate.row, fate.row.last_s) for fate in served), default=None),
     )
 
@@ -113,13 +125,24 @@ def _users_left_with(rows: Iterable[Interruption]) -> int:
 def _unserved(impact: Impact, fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
     groups: dict[tuple[InterruptionKind, str, bool], list[Fate]] = defaultdict(list)
     for fate in fates:
-        is_late = fate.outcome is Outcome.SERVED and impact.deadline_s < min(fate.denied_s, impact.next_s)
+        is_late = fate.served_s > 0 and impact.deadline_s < min(fate.denied_s, impact.next_s)
         if is_late or fate.outcome is Outcome.UNSERVED:
             groups[fate.row.kind, _group_of(fate.row).route, is_late].append(fate)
     for alike in groups.values():
         rows = [fate.row for fate in alike]
         example = max(rows, key=lambda row: (row.users, row.last_s))
         yield UnservedUsers(example, _users_left_with(rows), max(fate.served_s for fate in alike))
+
+
+def _waiting(fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
+    """Leave out the routes that are known to have lost users."""
+    lost = {route_of(fate.row.name) for fate in fates if fate.outcome is Outcome.UNSERVED}
+    routes: dict[str, list[Interruption]] = defaultdict(list)
+    for fate in fates:
+        if fate.outcome is Outcome.WAITING and (route := route_of(fate.row.name)) not in lost:
+            routes[route].append(fate.row)
+    for rows in routes.values():
+        yield UnservedUsers(max(rows, key=lambda row: row.end_s), _users_left_with(rows))
 
 
 def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) -> None:

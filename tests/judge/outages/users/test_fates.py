@@ -13,7 +13,7 @@ from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import InterruptionEnd
-from tests.judge.outages.test_reconnects import CALL, TICK
+from tests.judge.outages.test_reconnects import CALL, DIAL, TICK
 from tests.judge.outages.users.simulation import Crowd
 
 PAGE, ORDER = "GET /", "POST /order"
@@ -274,7 +274,7 @@ def test_listeners_with_a_login_recover_and_end_the_load():
     assert (thresholds.check(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
 
 
-def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75):
+def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75, victims=4, drops=True, has_snapshot=False):
     """Four users get a tick each second, and four an alert every 3 to 11 s. The server is down from 30 s to 32 s."""
 
     def script(user):
@@ -282,11 +282,15 @@ def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75):
         yield from user.connect()
         while True:
             yield 1
+            is_deaf = user.number < 4 + victims and user.now_s >= alerts_until_s
             if user.crowd.is_down:
-                yield from user.connect()
+                if drops or user.number < 4:
+                    yield from user.connect()
+                if has_snapshot and user.number >= 4:
+                    user.push(ALERT)
             elif user.number < 4 and not 30 < user.now_s < ticks_from_s:
                 user.push()
-            elif user.number >= 4 and int(user.now_s) % 23 in (2, 5, 16) and user.now_s < alerts_until_s:
+            elif user.number >= 4 and int(user.now_s) % 23 in (2, 5, 16) and not is_deaf:
                 user.push(ALERT)
 
     return Crowd(script, users=8, faults=((30, 32),), end_s=end_s)
@@ -321,3 +325,49 @@ def test_pushes_at_random_times_do_not_cease(mean_s, seed):
 def test_a_rare_push_that_nobody_gets_for_three_gaps_after_the_heal_is_lost(alerts_until_s, end_s, unserved):
     verdict, _, users = judged(ticks_and_alerts(alerts_until_s=alerts_until_s, end_s=end_s))
     assert (verdict, users.unserved) == (UNKNOWN if unserved else VALID, unserved)
+
+
+@pytest.mark.parametrize("end_s", [41, 50, 63, 75, 110])
+@pytest.mark.parametrize("way", [{}, {"drops": False}, {"has_snapshot": True}], ids=str)
+@pytest.mark.parametrize("victims", [0, 1, 4])
+def test_no_run_is_so_short_that_a_lost_rare_push_meets_a_limit(victims, way, end_s):
+    case = ticks_and_alerts(alerts_until_s=30, end_s=end_s, victims=victims, **way).case(recovery="< 15s")
+    (impact,) = case.impacts
+    assert sum(found.users for found in (*impact.waiting, *impact.unserved)) == victims
+    assert (thresholds.check(case).verdict == VALID) == (not victims)
+    if "drops" not in way:
+        assert (impact.users.served_again, impact.users.waiting + impact.users.unserved) == (8 - victims, victims)
+
+
+def test_a_push_that_is_not_due_yet_is_only_noted_without_a_limit():
+    case = ticks_and_alerts(end_s=38).case(recovery="< 15s")
+    assert (liveness.check(case).verdict, thresholds.check(case).verdict) == (VALID, UNKNOWN)
+    assert [found.subject for found in silences(case)] == [ALERT]
+
+
+@pytest.mark.parametrize(("victims", "end_s", "what"), [(0, 75, None), (1, 75, Wait.PUSH), (1, 110, None)])
+def test_the_load_waits_until_a_rare_push_comes_or_is_lost(victims, end_s, what):
+    case = ticks_and_alerts(alerts_until_s=30, end_s=end_s, victims=victims).case()
+    found = awaited(case.outages.requests, case.faults)
+    assert (found and found.what) == what
+
+
+@pytest.mark.parametrize("faults", [[(10, 12)], [(10, 12), (20, 22)]], ids=len)
+@pytest.mark.parametrize("beside", ["", "greeting", "second drop"])
+def test_a_new_connection_is_no_service(beside, faults):
+    def script(user):
+        while True:
+            yield from user.connect()
+            if beside == "greeting":
+                user.push("rpc push hello")
+            elif beside and user.now_s > 10:
+                user.service.note_connection_failure(DIAL, user.now_ns, user.now_ns)
+                yield from user.connect()
+            while not user.crowd.is_down:
+                if user.number < 2:
+                    user.push()
+                yield 0.25
+
+    verdict, limit, *each = judged(Crowd(script, users=8, faults=faults))
+    assert (verdict, limit) == (VALID, VALID)
+    assert {(users.affected, users.served_again, users.reconnected) for users in each} == {(8, 2, 6)}
