@@ -158,6 +158,11 @@ class MetricStore:
                     failed, unfinished = failed + counts[FAILED], unfinished + counts[UNFINISHED]
         return Values(complete.distribution(), incomplete.distribution(), failed, unfinished)
 
+    def counts_by_second(self, name: str) -> Iterator[tuple[int, int]]:
+        """Yield each second that has values of this name, with the number of complete ones."""
+        for second, rows in self._pages.by_second([name], None, None):
+            yield second, sum(counts[COMPLETE] for counts, *_ in rows)
+
     def has_dropped(self, info: MetricInfo) -> bool:
         """Whether another process may have dropped values of this name."""
         return bool(self.dropped[info.kind if info.kind in BUILT_IN else METRIC])

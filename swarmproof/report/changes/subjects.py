@@ -1,14 +1,16 @@
-"""Reads what the table of changes has a row for: requests, pushes, connection attempts and tasks."""
+"""Reads what the table of changes has a row for: requests, pushes, events of streams, connection attempts and tasks."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from functools import partial
 
+from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.measurements.bursts import Ending
-from swarmproof.records.measurements.histogram import merge
+from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.records.service.routes import route_of
@@ -20,7 +22,7 @@ class Kind(StrEnum):
 
     REQUEST = "request"
     PUSH = "push"
-    #: Pushes whose times are the intervals between them.
+    #: Pushes or events whose times are the intervals between them.
     INTERVALS = "intervals"
     #: The requests that are too rare to be compared one by one, together.
     COMBINED = "combined"
@@ -47,10 +49,26 @@ def subjects_of(store: LatencyStore) -> Iterator[tuple[str, Kind, Series]]:
             kind = Kind.PUSH if evidence.role_of(name) is Role.PUSH else Kind.REQUEST
         route = route_of(name)
         was_overdue = (InterruptionKind.PUSH, route, "") in regular
+        if store.metrics.get(gaps := f"event gap {name}"):
+            yield events_of(name), Kind.INTERVALS, _events(store.metrics, gaps)._replace(was_overdue=was_overdue)
+            was_overdue = False
         yield name, kind, series_of(store, [name])._replace(redirected=redirected[route], was_overdue=was_overdue)
     for name in store.tasks.names():
         ended = {at_s: Outcomes(ends.completed, ends.failed) for at_s, ends in store.tasks.ends_by_second(name)}
         yield name, Kind.TASK, Series(ended, partial(store.tasks.waited, name))
+
+
+def events_of(name: str) -> str:
+    """Return the name of the row for the events on the streams of a request."""
+    return f"events of {name}"
+
+
+def _events(metrics: MetricStore, name: str) -> Series:
+    def times(first: int, stop: int) -> Histogram:
+        gaps = metrics.values(name, [(first, stop)]).complete
+        return Histogram.of((gaps.values() * US_PER_S).round().astype("int64"), gaps.counts)
+
+    return Series({at_s: Outcomes(count) for at_s, count in metrics.counts_by_second(name)}, times)
 
 
 def series_of(store: LatencyStore, names: Sequence[str]) -> Series:

@@ -22,7 +22,7 @@ from swarmproof.report.changes.detection import (
     more_redirects,
 )
 from swarmproof.report.changes.samples import Phases, Sample, Series
-from swarmproof.report.changes.subjects import Kind, series_of, subjects_of
+from swarmproof.report.changes.subjects import Kind, events_of, series_of, subjects_of
 from swarmproof.report.numbers import some
 
 
@@ -146,6 +146,7 @@ class _Comparison:
     def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord]) -> None:
         self.phases = phases = Phases(store, faults)
         self._unrecovered = {name for fault in faults for name in fault.not_recovered}
+        self._unrecovered |= set(map(events_of, self._unrecovered))
         self._stalls = store.evidence.stalls
         self._had_outage = any(
             fault.times.outage_s or fault.times.new_leader_s or fault.not_recovered for fault in faults

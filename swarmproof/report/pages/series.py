@@ -3,6 +3,7 @@
 import itertools
 import math
 from collections import Counter
+from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final
 
@@ -11,6 +12,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.limits import DURING, PHASES, Stretch
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.outages.charts import Chart, outage_bands, time_axis
+from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.loads.demand import arrivals_until
 from swarmproof.records.loads.outcome import Ending
@@ -20,8 +22,10 @@ from swarmproof.records.measurements.histogram import Histogram, merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.progress import ProgressLine
+from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import Contents
+from swarmproof.report.topics.recovery import users_of
 from swarmproof.report.wording import node
 
 #: More points than this on a time axis show nothing more; each point of a longer run covers several seconds.
@@ -63,6 +67,8 @@ def served_series(contents: Contents) -> dict[str, list[float]]:
     seconds = range(min(running), min(max(running) + 2, int(end_s))) if running else range(0)
     if not seconds:
         return {}
+    for at_s, most in _most_unserved(contents, seconds):
+        unserved[at_s] = min(unserved[at_s], most)
     step = math.ceil(len(seconds) / MAX_POINTS)
     worst = [max(seconds[first : first + step], key=unserved.__getitem__) for first in range(0, len(seconds), step)]
     return {
@@ -70,6 +76,31 @@ def served_series(contents: Contents) -> dict[str, list[float]]:
         "served": [running[at_s] - unserved[at_s] for at_s in worst],
         "unserved": [unserved[at_s] for at_s in worst],
     }
+
+
+def _most_unserved(contents: Contents, seconds: range) -> Iterator[tuple[int, int]]:
+    """Yield how many users the verdict allows to be unserved at the end of each second outside a recovery.
+
+    The load counts a user until it retries a route, whereas the judge knows whether the route's outage was over.
+    """
+    changes, recoveries = Counter[int](), set[int]()
+    for fault in contents.faults:
+        if (users := users_of(contents, fault)) and users.after_s is not None:
+            since_ns = (fault.kind in IN_TURN and fault.healed_ns) or fault.requested_ns
+            served = min(int(since_ns / NS_PER_S + users.after_s), seconds.stop)
+            recoveries.update(range(max(fault.requested_ns // NS_PER_S, seconds.start), served))
+            changes[served] += users.affected - users.served_again - users.reconnected
+    if not recoveries:
+        return
+    for row in contents.latency.evidence.interruptions.rows():
+        first = max(int(row.first_s), seconds.start)
+        if row.kind is not InterruptionKind.GAP:
+            is_judged = not recoveries.isdisjoint((int(row.last_s) - 1, int(row.last_s)))
+            until_s = row.resumed_s if is_judged and row.resumed_s else row.end_s + 1
+            changes[first] += row.users
+            changes[max(first, int(until_s))] -= row.users
+    totals = itertools.accumulate(changes[at_s] for at_s in seconds)
+    yield from ((at_s, most) for at_s, most in zip(seconds, totals, strict=True) if at_s not in recoveries)
 
 
 def charted_names(store: LatencyStore) -> list[str | None]:
