@@ -1,7 +1,7 @@
 """When the requests of a name succeeded, failed and waited. Times are seconds of the monotonic clock."""
 
 import math
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate
@@ -185,7 +185,9 @@ class Availability(Timeline):
                 for burst in interruptible(others)
                 if burst.ending == Ending.SUCCEEDED
             )
-            others = [self._since_fault(burst, faults_s, slow) for burst in interruptible(others)]
+            if slow:
+                ordered_s = [*sorted(faults_s), math.inf]
+                others = [self._since_fault(burst, ordered_s, slow) for burst in interruptible(others)]
         self.failures = sorted(
             self._failures(burst, stalled_s) for burst in interruptible(others) if burst.ending != Ending.SUCCEEDED
         )
@@ -331,10 +333,11 @@ class Availability(Timeline):
             earlier, begin_s = len(others), math.inf
             for burst in interruptible(bursts):  # a list of them would cause full garbage collections
                 ending, count, first_s, last_s, first_sent_s, _ = burst
-                begin_s = min(begin_s, first_sent_s)
+                begin_s = first_sent_s if first_sent_s < begin_s else begin_s
                 if ending in _FAILING:
                     others.append(burst)
                     failing.add(int(first_s))
+                    continue
                 if name not in requests:
                     continue
                 if ending == Ending.SUCCEEDED:
@@ -423,11 +426,11 @@ class Availability(Timeline):
     def _since_fault(burst: Burst, faults_s: Sequence[float], slow: Sequence[tuple[float, float]]) -> Burst:
         """Date the requests that a fault broke from that fault, unless they had stalled beside the latest responses.
 
-        `slow` has the end and the response time of the slow successes, in order.
+        `slow` has the end and the response time of the slow successes, in order. `faults_s` ends with infinity.
         """
         sent_s, ended_s = burst.first_sent_s, burst.first_ended_s
-        fault_s = burst.ending in _FAILING and min((at_s for at_s in faults_s if sent_s < at_s <= ended_s), default=0)
-        if not fault_s:
+        fault_s = faults_s[bisect_right(faults_s, sent_s)]
+        if fault_s > ended_s or burst.ending not in _FAILING:
             return burst
         waited_s = fault_s - sent_s
         recent = slow[bisect_left(slow, (sent_s - waited_s,)) : bisect_left(slow, (fault_s,))]
@@ -437,12 +440,11 @@ class Availability(Timeline):
 
     def _failures(self, burst: Burst, stalled_s: float) -> Sign:
         """Timeouts are dated when they were sent: giving up says nothing about the server."""
-        last = burst.last_sent_s, burst.last_ended_s
+        _, requests, first_ended_s, ended_s, first_sent_s, sent_s = burst
         if _took_s(burst) <= stalled_s:
-            return Sign(burst.first_ended_s, burst.last_ended_s, burst.requests, *last)
-        first_s = burst.first_sent_s + self.usual_s
-        last_s = max(first_s, burst.last_sent_s + 2 * self.blur_s)
-        return Sign(first_s, last_s, burst.requests, *last, has_stalled=True)
+            return Sign(first_ended_s, ended_s, requests, sent_s, ended_s)
+        first_s = first_sent_s + self.usual_s
+        return Sign(first_s, max(first_s, sent_s + 2 * self.blur_s), requests, sent_s, ended_s, has_stalled=True)
 
     def _waits(self, burst: Burst) -> Iterator[Sign]:
         """Yield the parts of a wait in which nothing succeeded and a response was overdue."""
@@ -466,4 +468,5 @@ class Availability(Timeline):
 
 
 def _took_s(burst: Burst) -> float:
-    return max(burst.first_ended_s - burst.first_sent_s, burst.last_ended_s - burst.last_sent_s)
+    first_s, last_s = burst.first_ended_s - burst.first_sent_s, burst.last_ended_s - burst.last_sent_s
+    return first_s if first_s > last_s else last_s  # `max` is slower, and a fleet has a burst for nearly each failure

@@ -9,6 +9,7 @@ put side by side, except for the quick successes that a master joins.
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
+from itertools import repeat
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -142,4 +143,4 @@ def to_bytes(packed: Iterable[Sequence[int]], zero_s: float) -> bytes:
 
 def from_bytes(stored: bytes) -> Iterator[Burst]:
     """Read what `to_bytes` returned."""
-    return map(Burst._make, _STORED.iter_unpack(stored))
+    return map(tuple.__new__, repeat(Burst), _STORED.iter_unpack(stored))  # `_make` would add a Python call to each

@@ -43,7 +43,8 @@ class QuickFailures:
                 keep -= int(burst.requests)
             elif burst.ending == Ending.FAILED and (burst.first_ended_s - burst.first_sent_s) * US_PER_S > limit_us:
                 keep += int(burst.requests)
-        return without_lowest(row[1], keep, limit_us)
+        _, _, _, max_us, _ = times = row[1]
+        return NO_TIMES if keep <= 0 and max_us <= limit_us else without_lowest(times, keep, limit_us)
 
 
 def split_times(
