@@ -20,6 +20,10 @@ MAX_TASK_NAMES: Final = 1000
 OTHER_TASKS: Final = "(other tasks)"
 #: The `line` of an idle user whose tasks return without a request.
 BETWEEN_TASKS: Final = "(between tasks)"
+#: The entries that each report of a steady load has. A master of many workers looks for the others only if need be.
+_STEADY: Final = frozenset(
+    {"users", "task_starts", "think_s", "pacing_s", "tasks", "requests", "has_service", "task_ends", "by_process"}
+)
 
 
 class EndCause(StrEnum):
@@ -181,49 +185,60 @@ class ClassAccount:
         for second, (asked, running) in plain.get("users", {}).items():
             self.asked[int(second) + shift_s] += int(asked)
             self.running[int(second) + shift_s] += int(running)
-        for key, by_second in (("waiting", self.waiting), ("task_starts", self.task_starts)):
+        for second, count in plain.get("task_starts", {}).items():
+            self.task_starts[int(second) + shift_s] += int(count)
+        self.think_s += float(plain.get("think_s", 0))
+        self.pacing_s = float(plain.get("pacing_s", self.pacing_s))
+        for name, count in plain.get("tasks", {}).items():
+            self.count_task(str(name), int(count))
+        _add_outcomes(self.requests, plain.get("requests", {}))
+        _add_outcomes(self.task_ends, plain.get("task_ends", {}))
+        for process, (succeeded, failed) in plain.get("by_process", {}).items():
+            total = self.by_process[str(process)]
+            total[0] += int(succeeded)
+            total[1] += int(failed)
+        self.has_service = self.has_service or "has_service" in plain
+        if not _STEADY.issuperset(plain):
+            self._add_occasional(plain, shift_s)
+
+    def _add_occasional(self, plain: dict[str, Any], shift_s: int) -> None:
+        for key, by_second in (("waiting", self.waiting), ("unserved", self.unserved)):
             for second, count in plain.get(key, {}).items():
                 by_second[int(second) + shift_s] += int(count)
         self.started += int(plain.get("started", 0))
         self.in_on_start += int(plain.get("in_on_start", 0))
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))
-        self.think_s += float(plain.get("think_s", 0))
-        self.pacing_s = float(plain.get("pacing_s", self.pacing_s))
         self.without_row += int(plain.get("without_row", 0))
         self.visits += int(plain.get("visits", 0))
         for key, ends in (("ends", self.ends), ("visit_ends", self.visit_ends)):
             for second, cause, detail, line, tasks, count in plain.get(key, ()):
                 ends[UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))] += int(count)
-        for name, count in plain.get("tasks", {}).items():
-            self.count_task(str(name), int(count))
         self.unrunnable.update(map(str, plain.get("unrunnable", ())))
-        for key, totals in (("requests", self.requests), ("nodes", self.nodes), ("node_attempts", self.node_attempts)):
-            for name, counts in plain.get(key, {}).items():
-                for outcome in OUTCOMES:
-                    totals[str(name)][outcome] += int(counts[outcome])
+        _add_outcomes(self.nodes, plain.get("nodes", {}))
+        _add_outcomes(self.node_attempts, plain.get("node_attempts", {}))
         for key, seconds in (("node_success_s", self.node_success_s), ("node_failure_s", self.node_failure_s)):
             for address, second in plain.get(key, {}).items():
                 seconds[str(address)] = max(seconds[str(address)], int(second) + shift_s)
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
         self.connections.add(plain.get("connections", {}), shift_s)
-        self._add_service(plain, shift_s)
-
-    def _add_service(self, plain: dict[str, Any], shift_s: int) -> None:
-        self.has_service |= "has_service" in plain
-        for second, count in plain.get("unserved", {}).items():
-            self.unserved[int(second) + shift_s] += int(count)
-        for key, totals in (("task_ends", self.task_ends), ("by_process", self.by_process)):
-            for name, counts in plain.get(key, {}).items():
-                total = totals[str(name)]
-                for place, count in enumerate(counts):
-                    total[place] += count
         self.active_users += int(plain.get("active_users", 0))
         for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):
             end = UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))
             self.idle[IdleUser(end, int(until_s) + shift_s)] += int(count)
         self.longest_idle_s = max(self.longest_idle_s, float(plain.get("longest_idle_s", 0)))
         self.indirect += int(plain.get("indirect", 0))
+
+
+def _add_outcomes(totals: dict[str, list[int]], added: dict[str, list[int]]) -> None:
+    """Add the four counts of each name: of `OUTCOMES`, or of each `TaskEnd`."""
+    for name, (first, second, third, fourth) in added.items():
+        total = totals[str(name)]
+        total[0] += int(first)
+        if second or third or fourth:
+            total[1] += int(second)
+            total[2] += int(third)
+            total[3] += int(fourth)
 
 
 class LoadAccount:

@@ -5,10 +5,12 @@ added up. Whatever cannot be summed over workers without changing a result stays
 """
 
 import struct
+import zlib
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any, Final
 
+import msgpack
 import numpy as np
 
 from swarmproof.records.measurements.bursts import to_bytes
@@ -38,6 +40,8 @@ _ROW: Final = struct.Struct("<IBq4iH" + 2 * "H3q")
 _LISTED: Final = ("metrics", "untimed", "tasks")
 #: The keys of a delta that a digest has in another form. Any other is passed on unchanged.
 _DIGESTED: Final = {"clock", "span", "warm_up", "names", "operations", "bursts", "evidence", *_LISTED}
+#: These keys of a digest travel as one compressed value. They shrink to a third, and their size is bounded at any rate.
+_COMPRESSED: Final = ("names", "rows", "bursts", "tasks")
 
 
 class RowKind(IntEnum):
@@ -111,7 +115,7 @@ class DigestBuilder:
 
     def pack(self) -> Digest:
         """Return plain data for a report. Call it once."""
-        return {
+        digest: Digest = {
             "clock": self._clock,
             "warm_up": self._is_warm_up,
             "extent": tuple(self._extent),
@@ -125,8 +129,20 @@ class DigestBuilder:
             "counts": bytes(self._counts),
             "bursts": bytes(self._bursts),
             "evidence": self._evidence.take(),
+            "array_bytes": len(self._rows) + len(self._counts),
             **self._listed,
         }
+        digest["compressed"] = zlib.compress(msgpack.packb([digest.pop(key) for key in _COMPRESSED]), 1)
+        return digest
+
+
+def decompressed(digest: Digest) -> Digest:
+    """Return a digest with all its keys. Raises one of `INVALID_DELTA` for a malformed one."""
+    try:
+        values = msgpack.unpackb(zlib.decompress(digest["compressed"]), use_list=False)
+    except zlib.error as error:
+        raise ValueError("the digest is damaged") from error
+    return digest | dict(zip(_COMPRESSED, values, strict=True))
 
 
 def _setting_of(delta: Delta) -> tuple[int, bool]:

@@ -32,7 +32,7 @@ class Merger:
     def add(self, process: str, digest: Digest) -> None:
         """Queue a digest of the file of `process`. Errors: ValueError, TypeError, KeyError."""
         begin, end, crc32 = map(int, digest["extent"])
-        self._array_bytes += len(digest["rows"]) + len(digest["counts"])
+        self._array_bytes += int(digest["array_bytes"])
         self._sources.append(Source(process, begin, end, crc32, int(digest["recorded"])))
         self._digests.append(digest)
         if self._is_closed or len(self._digests) >= _MAX_DIGESTS or self._array_bytes >= _MAX_ARRAY_BYTES:

@@ -15,7 +15,7 @@ from swarmproof.records.measurements.distribution import DistributionSum, checke
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import Ints
 from swarmproof.records.measurements.latency_recorder import Delta, joined
-from swarmproof.records.merging.digest import ROW, Digest, RowKind
+from swarmproof.records.merging.digest import ROW, Digest, RowKind, decompressed
 from swarmproof.records.service.task_times import summed_tasks
 
 #: Counting in a table is quicker than sorting while the table has at most so many cells for each value.
@@ -26,7 +26,7 @@ def merge_digests(digests: Sequence[Digest], clock: Reading) -> list[Delta]:
     """Return deltas with the content of all digests. Raises one of `INVALID_DELTA` for a malformed one."""
     deltas = []
     for is_warm_up in (True, False):
-        if chosen := [digest for digest in digests if bool(digest["warm_up"]) is is_warm_up]:
+        if chosen := [decompressed(digest) for digest in digests if bool(digest["warm_up"]) is is_warm_up]:
             deltas.append(_sum_of(chosen, clock) | {"warm_up": is_warm_up})
             deltas += [delta for digest in chosen for delta in digest["unmerged"]]
     return deltas
@@ -56,9 +56,7 @@ def _sum_of(digests: Sequence[Digest], clock: Reading) -> Delta:
         "metrics": _summed_metrics(digests, shifts_s),
         "untimed": untimed,
         "tasks": summed_tasks(
-            (rows, shift_s)
-            for digest, shift_s in zip(digests, shifts_s, strict=True)
-            for rows in digest.get("tasks", ())
+            (rows, shift_s) for digest, shift_s in zip(digests, shifts_s, strict=True) for rows in digest["tasks"]
         ),
     }
     if name_limit := next(filter(None, (digest["name_limit"] for digest in digests)), None):

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import zlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -29,10 +30,12 @@ from swarmproof.records.measurements.latency import (
     LatencyRecorder,
     LatencyStore,
 )
+from swarmproof.records.measurements.latency_recorder import Extent
 from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.measurements.metrics import COMPLETE, METRIC
 from swarmproof.records.merging import sums
-from swarmproof.records.merging.merged_file import MERGED_LATENCY, MergedLatency
+from swarmproof.records.merging.digest import DigestBuilder
+from swarmproof.records.merging.merged_file import MERGED_LATENCY, MergedLatency, read_batches
 from swarmproof.records.merging.merger import Merger
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -181,6 +184,17 @@ def test_lost_reports_and_a_killed_master_leave_the_rest_to_the_files(tmp_path: 
     merged = LatencyStore.load(fleet.run)
     assert merged.by_process.total() == fleet.requests
     assert contents_of(merged) == contents_of(fleet.from_files())
+
+
+@pytest.mark.parametrize("damaged", [b"", b"no zlib", zlib.compress(b"\x94"), zlib.compress(b"\x90")])
+def test_a_damaged_digest_is_left_to_the_files(tmp_path: Path, damaged: bytes) -> None:
+    run, added = RunDirectory.create(tmp_path, "fleet"), list[Delta]()
+    digest = DigestBuilder(LatencyRecorder().take(), Extent()).pack()
+    with contextlib.closing(Merger(run, CLOCK, added.append)) as merger:
+        for sent in (digest | {"compressed": damaged}, digest):
+            merger.add("worker", sent)
+            merger.merge()
+    assert len(added) == len(list(read_batches(run, CLOCK))) == 1
 
 
 def cut(path: Path) -> None:

@@ -53,7 +53,7 @@ class Placement:
 
     def note_ended(self, worker: str, ended: Mapping[str, int]) -> None:
         """Note how many of a worker's users have ended since the last step."""
-        if share := self.shares.get(worker) or self._absent.get(worker):
+        if ended and (share := self.shares.get(worker) or self._absent.get(worker)):
             share.ended |= Counter(ended)
 
     def set_workers(self, reachable: set[str], unreachable: set[str]) -> bool:

@@ -12,6 +12,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from gevent.monkey import get_original
+
 from swarmproof.core.portable import system
 from swarmproof.load.fleet.startup.run_directory import token_in
 from swarmproof.records.measurements.breakers import BREAKER_FILES
@@ -44,6 +46,8 @@ _FILES = (BREAKER_FILES,)
 _URGENT = ("latency", "violations")
 _SHIPPED = (*_FILES, *(f"{folder}/*" for folder in dict.fromkeys((*_URGENT, *PROCESS_FOLDERS))))
 _NAME = re.compile(r"[A-Za-z0-9_.-]{1,200}\Z")
+#: gevent's version makes two more system calls, which only a descriptor that it may be watching needs.
+_close = get_original("os", "close")
 
 
 class Shipper:
@@ -77,7 +81,8 @@ class Shipper:
             self._digests, self._examples, self._unshipped_deltas = [], [], 0
         self._unshipped_deltas += 1
         if examples := delta.pop("examples", None):  # they may be private, so they must not reach the merged file
-            self._examples.append({"clock": delta["clock"], "operations": {}, "examples": examples})
+            earlier = self._examples[0]["examples"] if self._examples else []
+            self._examples = [{"clock": delta["clock"], "operations": {}, "examples": earlier + examples}]
         if extent := delta.pop("extent", None):
             if self._digests and self._digests[-1].can_add(delta, extent):
                 self._digests[-1].add(delta, extent)
@@ -87,7 +92,7 @@ class Shipper:
     def take(self) -> dict[str, Any]:
         """Return and forget the content of the next report.
 
-        It has `digests`, deltas with `examples`, `files` as [name, offset, bytes], the `sizes` sent so far, which
+        It has `digests`, a delta with `examples`, `files` as [name, offset, bytes], the `sizes` sent so far, which
         reveal a lost report, the `backlog_bytes` that found no room, and the files that were `stopped` by an error.
         """
         of_deltas = {"digests": [digest.pack() for digest in self._digests], "examples": self._examples}
@@ -205,7 +210,7 @@ class Receiver:
                 while offset <= size < offset + len(data):
                     size += os.write(descriptor, data[size - offset :])
             finally:
-                os.close(descriptor)
+                _close(descriptor)
             self._sizes[name] = size
         except OSError as error:
             self._incomplete[name] = error_name(error)

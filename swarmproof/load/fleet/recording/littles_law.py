@@ -5,8 +5,6 @@ A shortfall is time lost in the generator: stock Locust with 1000 busy users sho
 
 from typing import Any, Final
 
-import numpy as np
-
 from swarmproof.core.units import NS_PER_US
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.own_options import own_option
@@ -36,7 +34,7 @@ class LittlesLaw:
 
     def start(self) -> None:
         #: Lane time, response time, think time, observed time, and the number of requests.
-        self._sums = np.zeros(5)
+        self._sums = [0.0] * 5
         self._users = 0
         self._since_ns = 0
         self._think_ns = 0
@@ -69,7 +67,7 @@ class LittlesLaw:
         if users and users == self._users and not recorder.has_background_calls:
             spent_us = (now_ns - self._since_ns) / NS_PER_US
             count, response_us = self._gathered
-            self._sums += lanes * spent_us, response_us, (think_ns - self._think_ns) / NS_PER_US, spent_us, count
+            self._add_sums([lanes * spent_us, response_us, (think_ns - self._think_ns) / NS_PER_US, spent_us, count])
         # Requests that were unanswered when their users stopped also occupied their lanes in earlier seconds.
         waiting, waited_us = self._waited
         self._sums[_RESPONSE] += max(0.0, waited_us - waiting * (now_ns - self._since_ns) / NS_PER_US)
@@ -80,17 +78,20 @@ class LittlesLaw:
 
     def take(self) -> list[float]:
         """Return and reset the sums, for a worker's report to the master."""
-        taken, self._sums = self._sums, np.zeros(5)
-        return list(taken.tolist())
+        taken, self._sums = self._sums, [0.0] * 5
+        return taken
 
     def add(self, process: str, taken: list[float]) -> None:
         """Add a worker's result of `take`. Raises ValueError or TypeError if it is malformed."""
-        self._sums += np.fromiter(taken, float, 5)
+        self._add_sums(taken)
         self._workers.add(process)
+
+    def _add_sums(self, sums: list[float]) -> None:
+        self._sums = [total + more for total, more in zip(self._sums, sums, strict=True)]
 
     def facts(self) -> dict[str, Any]:
         """Return the `little` entry of run.json, or {} if no request ended while the users were constant."""
-        lanes_us, response_us, think_us, watched_us, count = self._sums.tolist()
+        lanes_us, response_us, think_us, watched_us, count = self._sums
         if not count or not lanes_us:
             return {}
         seconds = watched_us / 1e6 / max(1, len(self._workers))
