@@ -4,7 +4,6 @@ import contextlib
 import logging
 from collections.abc import Iterable
 from dataclasses import replace
-from time import monotonic_ns
 from typing import Any, Final
 
 import gevent
@@ -85,13 +84,6 @@ class Scheduler:
         """Return None outside a scheduled test."""
         participant = self._participant
         return participant.by_class.get(type(user).__name__) if participant and not participant.is_stopped else None
-
-    @property
-    def is_past_end(self) -> bool:
-        """Whether the time of the whole load is over. Users are then stopped even before `test_stopping`."""
-        executors = self._participant.executors.values() if self._participant else ()
-        ends_ns = [executor.end_ns for executor in executors if not executor.state.is_done]
-        return bool(executors) and max(ends_ns, default=0) <= monotonic_ns()
 
     def enrol(self, user: Any) -> Gate | None:
         """Return the gate of the current greenlet, or None if it has none. This may wait until the clock starts."""

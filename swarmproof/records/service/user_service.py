@@ -536,11 +536,13 @@ class UserService:
             row.last_s, row.usual_s = (self._closed_ns - self._gap_ns) / NS_PER_S, self._gap_ns / NS_PER_S
             self._shared.watched.add(self)
 
-    def leave(self, ending: InterruptionEnd, at_ns: int) -> None:
-        """The user has ended before the load."""
+    def leave(self, ending: InterruptionEnd, at_ns: int, *, is_still_counted: bool = False) -> None:
+        """The user has ended before the test. `is_still_counted`: it is among the running users of this second."""
         self.close(at_ns)
         for row in self.open_interruptions(at_ns):
             row.ending = ending
             self._shared.ended.add(row)
+        if is_still_counted:
+            self._count_unserved(at_ns + NS_PER_S)
         self._open.clear()
         self._rhythms.clear()

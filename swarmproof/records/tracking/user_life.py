@@ -32,6 +32,11 @@ class Failure(NamedTuple):
     detail: str
     at_ns: int
 
+    @property
+    def summary(self) -> str:
+        """The part of `detail` that may be stored."""
+        return redact(self.detail).strip().partition("\n")[0][:TEXT_KEPT]
+
 
 @dataclass(slots=True)
 class Lane:

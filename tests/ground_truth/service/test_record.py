@@ -17,7 +17,7 @@ SCRIPT = Path(__file__).with_name("users.py")
 BY_PAGE = {"Order": "failure", "Private": "redirect", "Slow": "wait", "Events": "push"}
 KINDS = {client + page: kind for client in ("Ours", "Fast", "Stock") for page, kind in BY_PAGE.items()}
 KINDS |= {"Nested": "failure", "Visitor": "failure", "Caller": "failure", "Subscriber": "push"}
-#: A worker may learn of the end of one class's load before that of the others.
+#: The scheduler stops the users on the master's last order, which a worker gets just before the test is stopped.
 UNENDED = {InterruptionEnd.OPEN, InterruptionEnd.EXCUSED}
 #: Two of each class without a `Load`.
 USERS = 2 * (len(KINDS) + 1)

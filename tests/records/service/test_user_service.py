@@ -63,6 +63,15 @@ def ticks(user, first_s, stop_s, name="push tick"):
         user.note_push(name, ns(tenth / 10))
 
 
+@pytest.mark.parametrize("is_still_counted", [False, True])
+def test_a_user_that_leaves_is_unserved_for_as_long_as_it_is_counted(process, user, is_still_counted):
+    reply(user, 1, 2, 3, 4)
+    fail(user, 5.5, 6.5)
+    user.leave(InterruptionEnd.EXCUSED, ns(7.5), is_still_counted=is_still_counted)
+    process.report(12)
+    assert process.unserved == dict.fromkeys(range(5, 7 + is_still_counted), 1)
+
+
 def test_think_time_lies_between_the_bounds(process, user):
     reply(user, 1, 2, 3, 4)
     fail(user, 5.5, 6.5)

@@ -12,7 +12,6 @@ from typing import Any, Final
 from gevent import GreenletExit
 from locust.exception import StopTest, StopUser
 
-from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.recording.pending_checks import has_pending_check
@@ -32,13 +31,10 @@ from swarmproof.load.locust_adapter.users import (
     wrap_on_stop,
 )
 from swarmproof.load.locust_adapter.visits.slots import Slot, VisitOver, is_visitor
-from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.load_account import (
-    BETWEEN_TASKS,
     MAX_TASK_NAMES,
     OTHER_TASKS,
     EndCause,
-    IdleUser,
     UserEnd,
 )
 from swarmproof.records.recorder import recorder
@@ -46,7 +42,8 @@ from swarmproof.records.service.class_service import ProcessService
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.user_life import LANE, USER_LIFE, Failure, UserLife, life_of
+from swarmproof.records.tracking.idle_users import count_if_idle, idleness_of
+from swarmproof.records.tracking.user_life import LANE, USER_LIFE, UserLife, life_of
 
 #: A logged message can differ for each visit, so only this many are kept.
 _MAX_VISIT_ERRORS: Final = 20
@@ -154,33 +151,28 @@ class UserCensus:
         if life.task_runs is not self._task_runs.get(class_name):  # of an earlier test
             return
         if not self._is_loading:
-            _count_if_idle(life)
+            count_if_idle(life)
             return
         self._count_users(_this_second())
         self._running[class_name] -= 1
         if isinstance(greenlet.exception, SystemExit | KeyboardInterrupt):  # these end the whole load
             return
         has_ended_itself = self._running[class_name] < self._asked.get(class_name, 0)  # or else in a ramp-down
+        is_still_counted = False
         if gate := getattr(greenlet, "scheduler_gate", None):
             has_ended_itself = not gate.is_retiring
             if gate.is_retiring or not gate.keeps_think_time:  # a rate adds another user when it needs one
                 self._asked[class_name] -= 1
                 self._just_left[class_name] += 1
-        self._end_interruptions(life, has_ended_itself=has_ended_itself)
+                is_still_counted = True
+        ending = InterruptionEnd.STOPPED if has_ended_itself and not life.lacks_row else InterruptionEnd.EXCUSED
+        life.service.leave(ending, time.monotonic_ns(), is_still_counted=is_still_counted)
         if has_ended_itself:
             end = life.end or _end_of(user, life, greenlet.exception)
             recorder.evidence.load.classes[class_name].ends[end._replace(second=_this_second())] += 1
             self.on_end(class_name)
         else:
-            _count_if_idle(life)
-
-    def _end_interruptions(self, life: UserLife, *, has_ended_itself: bool) -> None:
-        """Those of a user that the end of the load has stopped remain open."""
-        scheduler = getattr(self._environment, "scheduler", None)
-        if has_ended_itself and not life.lacks_row:
-            life.service.leave(InterruptionEnd.STOPPED, time.monotonic_ns())
-        elif scheduler is None or not scheduler.is_past_end:
-            life.service.leave(InterruptionEnd.EXCUSED, time.monotonic_ns())
+            count_if_idle(life)
 
     def _list_tasks(self, user: Any) -> None:
         """The tasks are read when the first one begins, because `on_start` can choose them."""
@@ -243,7 +235,7 @@ def note_end(user: Any) -> None:
         life.service.close(time.monotonic_ns())
     if life is not None and life.end is None and is_stop:
         life.end, life.lacks_row = _end_of(user, life, error), isinstance(error, StopIteration)
-        life.idle = _idleness_of(user, life, life.end.line)
+        life.idle = idleness_of(life, life.end.line, is_asleep=_is_asleep(user))
         if life.tasks and isinstance(error, StopIteration):
             recorder.evidence.load.classes[life.class_name].without_row += 1
 
@@ -262,45 +254,17 @@ def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
     returned_ns = getattr(getattr(user, "pace", None), "returned_ns", 0)
     failure = life.failure
     if failure and failure.cause is EndCause.NO_ROW and failure.at_ns >= life.service.active_ns:
-        return end(failure.cause, _detail_of(failure), tasks=max(life.tasks - life.service.empty_tasks, 0))
+        return end(failure.cause, failure.summary, tasks=max(life.tasks - life.service.empty_tasks, 0))
     if isinstance(error, StopIteration):  # a feed has no further row
         return end(EndCause.FINISHED)
     if failure and not (life.tasks and isinstance(returned_ns, int) and returned_ns > failure.at_ns):
-        return end(failure.cause, _detail_of(failure))
+        return end(failure.cause, failure.summary)
     if is_error(handled):
         return end(EndCause.ERROR, type(handled).__name__)
     operation, in_task = life.failed_request
     if in_task == life.tasks:
         return end(EndCause.FAILED_TASK, operation)
     return end(EndCause.NO_TASK if not life.tasks and (life.has_start_request or returned_ns) else EndCause.FINISHED)
-
-
-def _idleness_of(user: Any, life: UserLife, line: str) -> IdleUser | None:
-    """A user is idle if its tasks send nothing, or if it has spent most of its time at this line of the script."""
-    service, now_ns, tasks = life.service, time.monotonic_ns(), life.tasks
-    since_ns = service.active_ns or life.started_ns
-    if service.empty_tasks:
-        # With a line, the stop has interrupted one more task.
-        tasks, line = max(tasks - service.empty_tasks - bool(line), 0), BETWEEN_TASKS
-    elif not line or _is_asleep(user) or now_ns - since_ns < since_ns - life.started_ns:
-        return None
-    cause, detail = EndCause.FINISHED, ""
-    operation, in_task = life.failed_request
-    if life.failure and life.failure.at_ns >= service.active_ns:
-        cause, detail = life.failure.cause, _detail_of(life.failure)
-    elif in_task >= tasks and service.empty_tasks:
-        cause, detail = EndCause.FAILED_TASK, operation
-    idle = IdleUser(UserEnd(since_ns // NS_PER_S, cause, detail, line, tasks), now_ns // NS_PER_S)
-    return idle if idle.at_least_s > 0 else None
-
-
-def _count_if_idle(life: UserLife) -> None:
-    if life.idle is not None:
-        recorder.evidence.load.classes[life.class_name].idle[life.idle] += 1
-
-
-def _detail_of(failure: Failure) -> str:
-    return redact(failure.detail).strip().partition("\n")[0][:TEXT_KEPT]
 
 
 def _script_line(error: BaseException | None) -> str:
