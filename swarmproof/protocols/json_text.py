@@ -79,7 +79,7 @@ def load_json(text: str | bytes, any_size: bool = False) -> object:
     `any_size`: whether to accept integers beyond the range of a double.
     """
     try:
-        data = text.encode() if isinstance(text, str) else text
+        data = text if isinstance(text, bytes) or not isinstance(text, str) else text.encode()  # a failing test is slow
         value: object = orjson.loads(data)
     except ValueError as error:  # JSONDecodeError and UnicodeEncodeError are ValueErrors
         if any_size and isinstance(error, orjson.JSONDecodeError) and _has_long_integer(data):

@@ -14,6 +14,7 @@ from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
+from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.tracking.user_life import USER_LIFE
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.transport.connecting import add_time
@@ -64,14 +65,21 @@ class HttpRecording(Recording):
             return False
         if self.breaker is not None:
             self.breaker.succeeded()
-        tally = (self._tallies.get(name) or self.tally_of(name))[0]
+        try:
+            tally, add_first_byte = self._tallies[name][0], self._first_bytes[name]
+        except KeyError:
+            tally, add_first_byte = self.tally_of(name)[0], self.first_byte_of(name)
         tally.lengths_sum += length
         tally.intended.append(intended_ns)
         tally.call.append(call_ns)
         tally.returned.append(return_ns)
         if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
-            life.service.note_reply(tally.operation, call_ns, return_ns)
-        (self._first_bytes.get(name) or self.first_byte_of(name))(first_byte_ns or return_ns - call_ns)
+            service = life.service
+            if return_ns - call_ns < LONG_NS and tally.operation in service.working and return_ns >= service.served_ns:
+                service.served_ns = return_ns
+            else:
+                service.note_reply(tally.operation, call_ns, return_ns)
+        add_first_byte(first_byte_ns or return_ns - call_ns)
         return True
 
     def ended(

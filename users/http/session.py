@@ -153,7 +153,7 @@ class FastHttpSession(SessionState):
             check_form(expect)
         if self.headers:
             headers = {**self.headers, **(headers or {})}
-        if isinstance(url, bytes):
+        if type(url) is not str and isinstance(url, bytes):  # a failing `isinstance` is slow
             url = url.decode()
         body = NO_BODY if data is None and json is None and files is None else body_of(data, json, files)
         recording = self._recordings.get(method) or self._recording(method)

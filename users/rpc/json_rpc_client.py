@@ -36,6 +36,8 @@ _new_tuple: Final = tuple.__new__
 class JsonCallClient(MethodClient):
     """The base of `JsonRpcClient` and `WebSocketRpcClient`, which define `_encode_call`."""
 
+    __slots__ = ("_message", "_result_class", "has_fast_path")
+
     def __init__(self, user: Any, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         is_batched = isinstance(self.connection, BatchedConnection)

@@ -1,6 +1,5 @@
 """Carries the messages of a `MessageCodec` over WebSocket or over a byte stream."""
 
-import struct
 from collections.abc import Sequence
 from typing import Any, Final
 
@@ -21,7 +20,6 @@ from swarmproof.users.websocket.user import WebSocketSession
 TOO_LARGE: Final = "a message was larger than --max-message-bytes"
 
 _frame: Final = CLIENT_FRAMES.frame
-_unpack_head: Final = struct.Struct(">BBH").unpack_from
 _AFTER_SHORT_HEAD: Final = slice(2, None)
 _AFTER_LONG_HEAD: Final = slice(4, None)
 
@@ -86,14 +84,12 @@ class WebSocketRpcSession(_DecodingSession, WebSocketSession):
 
     def only_message(self, data: bytes) -> bytes | None:
         """Return the payload if `data` is one whole frame with a length of 7 or 16 bits, as most reads are."""
-        if self.is_plain and (size := len(data)) > 4 and size <= self._ws.max_size:
-            first, length, long_length = _unpack_head(data)
-            if first != self._first_byte:
-                return None
-            if length == 126:
-                return data[_AFTER_LONG_HEAD] if long_length == size - 4 else None
+        if self.is_plain and 4 < (size := len(data)) <= self._ws.max_size and data[0] == self._first_byte:
+            length = data[1]
             if length == size - 2 and length < 126:
                 return data[_AFTER_SHORT_HEAD]
+            if length == 126 and data[2] * 256 + data[3] == size - 4:
+                return data[_AFTER_LONG_HEAD]
         return None
 
     def receive_data(self, data: bytes) -> Sequence[Any]:

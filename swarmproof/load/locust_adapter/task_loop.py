@@ -77,9 +77,18 @@ class TaskLoop(DefaultTaskSet):
     def __init__(self, parent: Any) -> None:
         super().__init__(parent)
         self._uses_locusts_loop: bool | None = None  # known at the first task: on_start may still patch
+        self._runs_of: dict[Any, TaskRuns] = {}
 
     def _before_first_task(self) -> None:
         """A subclass may wait here."""
+
+    def _find_runs(self, task: Any, life: UserLife) -> TaskRuns:
+        if type(task) is not FunctionType or not life.tasks:
+            return _NOT_INLINED
+        if len(self._runs_of) > len(self.user.tasks or ()):  # the script keeps making new functions
+            self._runs_of.clear()
+        runs = self._runs_of[task] = life.task_runs[task.__qualname__]
+        return runs
 
     def execute_next_task(self) -> None:
         """The next task, and those after it for as long as each one waits for a reply."""
@@ -95,16 +104,14 @@ class TaskLoop(DefaultTaskSet):
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
         task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
-        previous: Any = None  # the last plain task, whose count is `runs`
-        runs = _NOT_INLINED
+        runs_of = self._runs_of
         lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
         lane.has_failed = False
         while True:
-            if task is not previous:
-                if type(task) is FunctionType and life.tasks:
-                    previous, runs = task, life.task_runs[task.__qualname__]
-                else:
-                    previous, runs = None, _NOT_INLINED
+            try:
+                runs = runs_of[task]
+            except (KeyError, TypeError):  # a callable object need not be hashable
+                runs = self._find_runs(task, life)
             if runs.untimed > 0:  # as in `count_tasks`, without its call
                 life.tasks += 1
                 served_ns = service.served_ns

@@ -77,6 +77,7 @@ class Recording:
         "known_service",
         "listeners",
         "locust_alone",
+        "request_type",
     )
 
     #: The row for names beyond the limit.
