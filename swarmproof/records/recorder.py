@@ -117,8 +117,11 @@ class Recorder:
         taken, self.unread = self.unread, GrowingHistogram()
         return taken
 
-    def flush(self) -> dict[str, object]:
-        """Write what was handed on since the last call; gives the latency delta, with its "extent" in the file."""
+    def flush(self, *, is_periodic: bool = False) -> dict[str, object]:
+        """Write what was handed on since the last call; gives the latency delta, with its "extent" in the file.
+
+        A periodic flush writes only the metrics that `metrics.parts` has prepared, so that it does not pause the users.
+        """
         delta = self.latency.take()
         if delta["operations"] and self.names.limit is not None:
             delta["names"] = [self.names.limit, self.names.protected]
@@ -127,7 +130,7 @@ class Recorder:
             delta["tasks"], self.tasks = self.tasks, []
         if evidence := self.evidence.take():
             delta["evidence"] = evidence
-        if metrics := self.metrics.take():
+        if metrics := self.metrics.take_prepared() if is_periodic else self.metrics.take():
             delta["metrics"] = metrics
         if self.warming_up:
             delta["warm_up"] = True

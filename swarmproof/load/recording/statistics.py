@@ -30,6 +30,7 @@ from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
+from swarmproof.records.measurements.histogram import count_distinct
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.recorder import recorder
 
@@ -217,8 +218,8 @@ def weigh(values: Ints, counts: Ints | None) -> list[tuple[int, int]]:
         table = np.bincount(values - lowest, weights=counts).astype(np.int64)
         found = np.flatnonzero(table)
         return list(zip((found + lowest).tolist(), table[found].tolist(), strict=True))
-    distinct, inverse = np.unique(values, return_inverse=True)
-    return list(zip(distinct.tolist(), np.bincount(inverse, weights=counts).astype(np.int64).tolist(), strict=True))
+    distinct, totals = count_distinct(values, counts)
+    return list(zip(distinct.tolist(), totals.tolist(), strict=True))
 
 
 _LOCUSTS_OWN: Final = locust_stats.bucket_response_time
@@ -229,7 +230,7 @@ def _bucket(response_ms: Any) -> Any:
     if locust_stats.bucket_response_time is not _LOCUSTS_OWN:
         return np.array([locust_stats.bucket_response_time(one) for one in response_ms.tolist()], dtype=np.int64)
     # Steps of 1 below 100 ms, 10 below a second, 100 below ten, 1000 above; halves to the even one, as round().
-    step = np.select([response_ms < 100, response_ms < 1_000, response_ms < 10_000], [1.0, 10.0, 100.0], 1_000.0)
+    step = np.where(response_ms < 100, 1.0, np.where(response_ms < 1_000, 10.0, np.where(response_ms < 1e4, 1e2, 1e3)))
     return (np.rint(response_ms / step) * step).astype(np.int64)
 
 

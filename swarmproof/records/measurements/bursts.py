@@ -9,7 +9,7 @@ put side by side, except for the quick successes that a master joins.
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
-from itertools import repeat
+from itertools import pairwise, repeat
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -106,7 +106,8 @@ class Bursts:
 
     def _add_alike(self, ending: Ending, took_ns: Ints, ended_ns: Ints, counts: Ints | None) -> None:
         ordered = np.sort(ended_ns, kind="stable")  # linear, since they are nearly in order
-        parts = np.split(ordered, np.flatnonzero(ordered[1:] - ordered[:-1] > GAP_NS) + 1)
+        gaps = (ordered[1:] - ordered[:-1] > GAP_NS).nonzero()[0].tolist()
+        parts = [ordered[before + 1 : last + 1] for before, last in pairwise([-1, *gaps, len(ordered)])]
         for ends in parts:
             chosen = (ended_ns >= ends[0]) & (ended_ns <= ends[-1]) if len(parts) > 1 else slice(None)
             sent_ns = ended_ns[chosen] - took_ns[chosen]

@@ -14,6 +14,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
+from swarmproof.records.measurements.histogram import count_distinct
+
 #: Larger magnitudes are refused, so that no sum overflows. Those below its reciprocal count as 0 in percentiles.
 LARGEST: Final = 1e100
 
@@ -32,7 +34,7 @@ Packed = tuple[bytes, bytes, float, float, float]
 def _keys_of(values: NDArray[np.float64]) -> _Ints:
     """Number the rounded values in their order. Digits that round up to 10,000 give the next decade's first key."""
     magnitudes = np.abs(values)
-    clipped = np.clip(magnitudes, 1 / LARGEST, LARGEST)
+    clipped = np.minimum(np.maximum(magnitudes, 1 / LARGEST), LARGEST)
     exponents = np.floor(np.log10(clipped))
     digits = np.rint(clipped / 10.0 ** (exponents - 3))
     keys = (exponents - _LEAST_EXPONENT) * _KEYS_PER_DECADE + digits - _LEAST_DIGITS
@@ -64,7 +66,7 @@ class Distribution:
     def of(cls, values: NDArray[np.float64]) -> "Distribution":
         if not len(values):
             return cls()
-        keys, counts = np.unique(_keys_of(values), return_counts=True)
+        keys, counts = count_distinct(_keys_of(values))
         return cls(keys, counts, float(values.min()), float(values.max()), float(values.sum()))
 
     @classmethod

@@ -37,13 +37,24 @@ NO_TIMES: Packed = (b"", b"", HIGHEST_US, 0, 0)
 
 def bucket_indices(values_us: Ints) -> Ints:
     """The HdrHistogram counts index of each value; shape kept."""
-    values = np.clip(values_us, 0, HIGHEST_US)
+    values = np.minimum(np.maximum(values_us, 0), HIGHEST_US)
     # frexp gives the bit length exactly below 2^53.
-    bit_length = np.frexp((values | (_SUB_BUCKETS - 1)).astype(np.float64))[1].astype(np.int64)
-    bucket = bit_length - (_SUB_BUCKET_HALF_MAGNITUDE + 1)
-    sub_bucket = values >> bucket
-    indices: Ints = ((bucket + 1) << _SUB_BUCKET_HALF_MAGNITUDE) + (sub_bucket - _SUB_BUCKET_HALF)
+    bucket = np.frexp(values >> (_SUB_BUCKET_HALF_MAGNITUDE + 1))[1].astype(np.int64)
+    indices: Ints = (bucket << _SUB_BUCKET_HALF_MAGNITUDE) + (values >> bucket)
     return indices
+
+
+def count_distinct(values: Ints, weights: Ints | None = None) -> tuple[Ints, Ints]:
+    """Return the distinct values in order, and how often each occurs. For few, `np.unique` is mostly overhead."""
+    ordered = np.sort(values)
+    is_edge = np.empty(len(values) + 1, np.bool_)
+    is_edge[0] = is_edge[-1] = True
+    is_edge[1:-1] = ordered[1:] != ordered[:-1]
+    edges = is_edge.nonzero()[0]
+    distinct = ordered[edges[:-1]]
+    if weights is None:
+        return distinct, edges[1:] - edges[:-1]
+    return distinct, np.add.reduceat(weights[values.argsort()], edges[:-1])
 
 
 def highest_equivalent_us(indices: Ints) -> Ints:
@@ -95,8 +106,7 @@ class Histogram:
             indices = np.flatnonzero(table)
             counts = table[indices]
         else:
-            indices, inverse = np.unique(buckets, return_inverse=True)
-            counts = np.bincount(inverse, weights=weights)
+            indices, counts = count_distinct(buckets, weights)
         total_us = int(values.sum() if weights is None else values @ weights)
         return cls(indices, counts.astype(np.int64), int(values.min()), int(values.max()), total_us)
 
@@ -309,12 +319,10 @@ def _added(filled: list[Histogram]) -> Histogram:
     if len(together) >= _MANY:
         table = np.zeros(int(together.max()) + 1, dtype=np.int64)
         np.add.at(table, together, added)
-        indices = np.flatnonzero(table)
+        indices = (table != 0).nonzero()[0]  # much quicker for booleans
         counts = table[indices]
     else:
-        indices, inverse = np.unique(together, return_inverse=True)
-        counts = np.zeros(len(indices), dtype=np.int64)
-        np.add.at(counts, inverse, added)
+        indices, counts = count_distinct(together, added)
     return Histogram(
         indices,
         counts,

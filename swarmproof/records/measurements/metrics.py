@@ -49,32 +49,39 @@ _MAX_SECONDS: Final = 16
 class Series:
     """The values of one name. It stays valid for the life of the process."""
 
-    __slots__ = ("_seconds", "_until_s", "_values", "kind", "name", "outcome", "unit")
+    __slots__ = ("_previous", "_seconds", "_until_s", "_values", "kind", "name", "outcome", "unit")
 
     def __init__(self, name: str, unit: str, kind: str, outcome: int = COMPLETE) -> None:
         self.name, self.unit, self.kind, self.outcome = name, unit, kind, outcome
         self._values: list[float] = []
         self._until_s = 0.0  # the end of the second that `_values` belong to
+        self._previous: tuple[float, list[float]] = 0.0, []  # the same for the batch before
         self._seconds: dict[int, DistributionSum] = {}
 
     def add(self, value: float) -> None:
         """Count a finite number. The caller has checked it."""
         if monotonic() >= self._until_s or len(self._values) >= _BATCH:
-            self._fold()
+            self._begin_batch()
         self._values.append(value)
 
     def take(self) -> list[tuple[int, Packed]]:
         """Return each second since the last call, with the distribution of its values."""
-        if self._values:
-            self._fold()
+        self._begin_batch()
+        self._fold_previous()
         taken, self._seconds = self._seconds, {}
         return [(second, total.pack()) for second, total in taken.items()]
 
-    def _fold(self) -> None:
-        values, second = self._values, int(self._until_s) - 1
+    def _begin_batch(self) -> None:
+        """The last batch is left for `take`. Otherwise the first task of each second would fold those of all series."""
+        self._fold_previous()
+        self._previous = self._until_s, self._values
         self._values, self._until_s = [], math.floor(monotonic()) + 1.0
+
+    def _fold_previous(self) -> None:
+        until_s, values = self._previous
         if not values:
             return
+        second, self._previous = int(until_s) - 1, (0.0, [])
         numbers = np.fromiter(values, np.float64, len(values))
         if self.unit == TIME:
             # Digits below the microsecond of a measured time are noise, and each distinct value takes room.
@@ -147,6 +154,10 @@ class MetricRecorder:
         """Return what was added since the last call, as plain data; empty if nothing was."""
         for _ in self.parts():
             pass
+        return self.take_prepared()
+
+    def take_prepared(self) -> dict[str, Any]:
+        """As `take`, but leave the values since `parts` for the next call."""
         series, self._taken = self._taken, []
         # A limit on a counter that stays unused must find it, unlike a misspelt name.
         listed = {name for name, *_ in series}

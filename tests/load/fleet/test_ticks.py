@@ -89,3 +89,13 @@ def test_parts_that_take_no_time_are_run_together(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(time_slices, "TURN_NS", 3600 * 10**9)
     in_turns(iter([None] * 1000))
     assert paused == []
+
+
+@pytest.mark.parametrize(("pause_ms", "parts"), [(1, 1), (10, 10), (5_000, time_slices.MAX_STRETCH)])
+def test_slices_grow_with_the_pauses_up_to_a_limit(monkeypatch: pytest.MonkeyPatch, pause_ms: int, parts: int) -> None:
+    steps_ns: list[int] = []
+    clock = SimpleNamespace(monotonic_ns=lambda: sum(steps_ns), monotonic=lambda: sum(steps_ns) / 1e9)
+    monkeypatch.setattr(time_slices, "time", clock)
+    monkeypatch.setattr(gevent, "sleep", lambda _: steps_ns.append(pause_ms * 10**6))
+    in_turns(map(steps_ns.append, [time_slices.TURN_NS] * (1 + 3 * parts)))
+    assert steps_ns.count(pause_ms * 10**6) == 4

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from swarmproof.records.measurements import latency_pages, metrics
 from swarmproof.records.measurements.distribution import Distribution
+from swarmproof.records.measurements.histogram import count_distinct
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.metrics import GROUP, MAX_BUILT_IN_NAMES, MAX_METRICS, METRIC, TIME, MetricRecorder
 
@@ -38,6 +39,24 @@ def test_merged_parts_have_the_percentiles_of_all_values(values: list[float], cu
 @pytest.mark.parametrize("value", [0, 0.1, -0.3, 7, 9999, 1000, 1e-7, 1.234e15])
 def test_four_digits_are_kept_exactly(value: float) -> None:
     assert Distribution.of(np.array([-1e99, value, 1e99])).percentile(50) == value
+
+
+def test_values_that_follow_the_parts_wait_for_the_next_take() -> None:
+    recorder = MetricRecorder()
+    series = recorder.series("connect", TIME)
+    series.add(1e9)
+    list(recorder.parts())
+    series.add(2e9)
+    for taken, value_s in ((recorder.take_prepared(), 1), (recorder.take(), 2)):
+        assert Distribution.merged(packed for *_, seconds in taken["series"] for _, packed in seconds).sum == value_s
+
+
+@settings(derandomize=True, max_examples=50, deadline=None)
+@given(st.lists(st.tuples(st.integers(-5, 5), st.integers(1, 9)), max_size=30))
+def test_distinct_values_are_counted_as_by_numpy(pairs: list[tuple[int, int]]) -> None:
+    values, weights = np.array(pairs, np.int64).reshape(-1, 2).T
+    assert np.array_equal(count_distinct(values), np.unique(values, return_counts=True))
+    assert np.array_equal(count_distinct(values, weights), np.unique(values.repeat(weights), return_counts=True))
 
 
 def test_a_value_belongs_to_the_second_in_which_it_was_added(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -69,7 +69,7 @@ class Loading:
         yield
         self._destinations.report(recorder.evidence)
         yield from self.census.report()
-        self._write()
+        self._write(is_periodic=True)
         yield
         self._add_up()
         yield
@@ -88,8 +88,8 @@ class Loading:
         self.probe.stop()
         recorder.stop()
 
-    def _write(self) -> None:
-        delta = recorder.flush()
+    def _write(self, *, is_periodic: bool = False) -> None:
+        delta = recorder.flush(is_periodic=is_periodic)
         if examples := failure_examples.take():  # they are in no file of this process, since they may be private
             delta["examples"] = examples
         self._written.append(delta)
