@@ -4,7 +4,6 @@ The jar's own tables are the only state, so whatever a script does to the jar or
 request. Other policies and unusual cookies go through the standard library's methods, which are far slower.
 """
 
-import re
 import time
 import urllib.request
 from collections.abc import Iterable, Sequence
@@ -14,14 +13,13 @@ from typing import Any, Final
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.protocols.http_parsing.heads import Head
+from swarmproof.protocols.http_parsing.heads import Head, mentions_cookie2
 from swarmproof.users.http.cookie_rules import Attributes, Site, matching_paths, parse_attributes, site_and_path
 
 # With more paths in a domain, the matching ones are looked up. A cookie without `Path` adds one for each directory.
 _MAX_SCANNED_PATHS: Final = 16
 
-# It begins with the end of the name, because a literal start is searched for fastest.
-_SET_COOKIE2: Final = re.compile(rb"2:(?<=(?i:-cookie)2:)").search
+_DEFAULT_RULES: Final = vars(DefaultCookiePolicy())
 
 _ByPath = dict[str, dict[str, Cookie]]
 
@@ -30,7 +28,7 @@ class _WatchedPolicy(DefaultCookiePolicy):
     """The default policy, which notices when a script changes it in place."""
 
     def __init__(self) -> None:
-        vars(self).update(vars(DefaultCookiePolicy()), has_default_rules=True)  # without `__setattr__` for each rule
+        vars(self).update(_DEFAULT_RULES, has_default_rules=True)  # without `__setattr__` for each rule
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name != "_now":
@@ -107,8 +105,10 @@ class Cookies(CookieJar):
 
     def receive(self, url: str, head: Head) -> None:
         """Keep what the response from this URL sets."""
-        site = self._site if self._site is not None and url.startswith(self._site.root) else site_and_path(url)[0]
-        if site is None or not getattr(self._policy, "has_default_rules", False) or _SET_COOKIE2(head.raw):
+        site = self._site
+        if site is None or not url.startswith(site.root):
+            site = self._site = site_and_path(url)[0]
+        if site is None or not getattr(self._policy, "has_default_rules", False) or mentions_cookie2(head.raw):
             self.take(url, head.fields)
             return
         received = []

@@ -232,6 +232,12 @@ def lateness_ns(began_ns: int = 0) -> int:
     return 0 if part is None else part.lateness_ns(began_ns or monotonic_ns())
 
 
+def is_in_late_task() -> bool:
+    """Whether a request of the current greenlet can be late at all. Without a rate, none is."""
+    part: _Part | None = getattr(getcurrent(), TASK_PART, None)
+    return part is not None and part.task.lateness_ns != 0
+
+
 def note_request(greenlet: Any, began_ns: int | None) -> int:
     """Note a request of this greenlet, and return how late it is. `began_ns` is None if it has no response time."""
     part: _Part | None = getattr(greenlet, TASK_PART, None)
@@ -243,7 +249,7 @@ def note_request(greenlet: Any, began_ns: int | None) -> int:
     if began_ns is None:
         return 0
     part.task.user.note_timed_request()
-    return part.lateness_ns(began_ns)
+    return part.task.lateness_ns and part.lateness_ns(began_ns)
 
 
 def note_request_end(greenlet: Any, ended_ns: int) -> None:

@@ -50,6 +50,8 @@ _ORDINARY: Final = re.compile(
     re.VERBOSE,
 ).match
 _FIELDS: Final = re.compile(r"\n([^:]++):[ \t]*+([^\r]*+)").findall
+#: Searches a head for Set-Cookie2. It begins with the end of the name, because a literal start is found fastest.
+mentions_cookie2: Final = re.compile(rb"2:(?<=(?i:-cookie)2:)").search
 _STATUS: Final = {b"%d" % status: status for status in range(200, 600)}
 _CODINGS: Final = {coding.encode(): coding for coding in ("gzip", "deflate", "br", "zstd")}
 _REASON_AT: Final = len("HTTP/1.1 200 ")

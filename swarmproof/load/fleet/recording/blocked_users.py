@@ -41,8 +41,13 @@ _SYNCHRONIZATION: Final = frozenset({"queue", "threading", "gevent.thread", "gev
 def note_activity(now_ns: int) -> None:
     """Note that the current greenlet has reported a request, so that its user does not count as blocked."""
     current = gevent.getcurrent()
-    for greenlet in (current,) if hasattr(current, "is_counted") else lineage(current):  # only users are counted
-        greenlet.reported_ns = now_ns
+    if hasattr(current, "is_counted"):  # only users are counted
+        current.reported_ns = now_ns
+    elif slot := slot_of(current):
+        current.reported_ns = slot.placeholder.greenlet.reported_ns = now_ns
+    else:
+        for greenlet in lineage(current):
+            greenlet.reported_ns = now_ns
 
 
 @dataclass(slots=True)

@@ -31,7 +31,7 @@ from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
 from swarmproof.load.locust_adapter.statistics import intercept_logging
-from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.examples.folding import FailureTexts
 from swarmproof.records.measurements.evidence import note_loss, shortage_in
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
@@ -174,10 +174,10 @@ class LoggedRequests:
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
         caller = _recording_caller(sys._getframe(1))
-        if caller in ("", STATISTICS_LISTENER):
-            self._log_with_lateness(method, name, response_time, content_length)
-        else:
-            self._log_request(*recorder.names.row(method, name), response_time, content_length)
+        is_late = caller in ("", STATISTICS_LISTENER) and is_in_late_task()
+        shown_ms = _with_lateness(response_time) if is_late else response_time
+        row_method, row_name = recorder.names.row(method, name)
+        self._log_request(row_method, row_name, shown_ms, content_length)
         if not caller:
             self._schedule()
             took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
@@ -185,14 +185,6 @@ class LoggedRequests:
             self._requests.append(
                 (recorder.names.operation(method, name), took_ns, now_ns, late_ns, life_of(getcurrent()))
             )
-
-    def _log_with_lateness(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
-        """Add a request to Locust's table, which scripts and the web UI read, with the time since it was due."""
-        method, name = recorder.names.row(method, name)
-        took_ns = hasattr(getcurrent(), TASK_PART) and _ns(response_time, NS_PER_MS)
-        if took_ns and (late_ns := lateness_ns(time.monotonic_ns() - took_ns)):
-            response_time = float(response_time) + late_ns / NS_PER_MS
-        self._log_request(method, name, response_time, content_length)
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
@@ -250,6 +242,14 @@ class LoggedRequests:
             record_request(operation, took_ns, return_ns, outcome, late_ns)
             count_foreign_request(life, operation, outcome, took_ns or 0, return_ns)
             errors[operation, life] -= 1
+
+
+def _with_lateness(response_time: Any) -> Any:
+    """Return the time since a request was due, for Locust's table, which scripts and the web UI read."""
+    took_ns = _ns(response_time, NS_PER_MS)
+    if took_ns and (late_ns := lateness_ns(time.monotonic_ns() - took_ns)):
+        return float(response_time) + late_ns / NS_PER_MS
+    return response_time
 
 
 def _recording_caller(caller: FrameType | None) -> str:

@@ -8,6 +8,8 @@ import functools
 import ssl
 from collections.abc import Hashable
 from contextlib import suppress
+from itertools import repeat
+from operator import attrgetter, is_
 from typing import Any, Final
 
 import gevent.ssl
@@ -17,7 +19,7 @@ from urllib3.util import ssl_
 from swarmproof.load.locust_adapter.connections.trust_stores import file_source
 
 #: With any of these, urllib3 has a context already, makes another kind, or changes the one that it is given.
-_CUSTOM_SETTINGS: Final = (
+_CUSTOM_SETTINGS: Final = attrgetter(
     *("ssl_context", "ssl_version", "ssl_minimum_version", "ssl_maximum_version"),
     *("cert_file", "key_file", "ca_cert_data", "assert_hostname", "assert_fingerprint", "proxy"),
 )
@@ -41,7 +43,7 @@ def connect(connection: Any) -> None:
 def _shared_context(connection: Any) -> ssl.SSLContext | None:
     if type(connection) is not urllib3.connection.HTTPSConnection or not _makes_standard_contexts():
         return None
-    if any(getattr(connection, name) is not None for name in _CUSTOM_SETTINGS):
+    if not all(map(is_, _CUSTOM_SETTINGS(connection), repeat(None))):
         return None
     mode, path = ssl_.resolve_cert_reqs(connection.cert_reqs), connection.ca_certs
     if mode == ssl.CERT_NONE and not path:

@@ -12,6 +12,7 @@ from requests import PreparedRequest, Request, Response
 from requests.cookies import MockRequest, RequestsCookieJar, cookiejar_from_dict, merge_cookies
 
 from swarmproof.load.locust_adapter.patches import add_lazy_attribute
+from swarmproof.protocols.http_parsing.heads import mentions_cookie2
 
 #: Pairs of an origin and a cookie's domain or attributes.
 _MAX_CACHED: Final = 1024
@@ -34,15 +35,13 @@ def add_cookies(request: Any, jar: Any, of_request: Any, origin: str) -> None:
         return
     del request._cookies
     request.session_cookies = cookies
-    sent = [
-        cookie
-        for cookie in cookies
-        if _is_for_origin(cookie.domain, cookie.secure, origin)
-        and (cookie.path == "/" or _is_for_path(cookie.path, request.url[len(origin) :]))
-    ]
+    sent = []
+    for cookie in cookies:
+        is_for_path = cookie.path == "/" or _is_for_path(cookie.path, request.url[len(origin) :])
+        if is_for_path and _is_for_origin(cookie.domain, cookie.secure, origin):
+            sent.append((-len(cookie.path), len(sent), f"{cookie.name}={cookie.value}"))
     if sent and "cookie" not in fields:
-        sent.sort(key=lambda cookie: -len(cookie.path))
-        fields["cookie"] = "Cookie", "; ".join([f"{cookie.name}={cookie.value}" for cookie in sent])
+        fields["cookie"] = "Cookie", sent[0][2] if len(sent) == 1 else "; ".join([pair for *_, pair in sorted(sent)])
 
 
 def _live_cookies(jar: Any) -> list[Any] | None:
@@ -96,7 +95,8 @@ class _Reply:
 
 def store_cookies(jar: Any, response: Any, origin: str = "") -> Any:
     """Put the cookies that a response sets into `jar`, and return that. It is faster with the request's `origin`."""
-    head, has_version_2 = response.received_head, "set-cookie2" in response.headers._store
+    head = response.received_head
+    has_version_2 = mentions_cookie2(head.raw)
     if head.sets_cookies or has_version_2:
         lines = head.values("set-cookie")
         is_usual = origin and not has_version_2 and "host" not in response.request.headers._store and _is_default(jar)

@@ -110,7 +110,7 @@ def _set_headers(request: Any, of_session: Any, of_request: Any) -> None:
         if type(of_session) is dict:
             headers.__init__(of_session)
         else:
-            headers._store = of_session._store.copy()
+            headers._store = dict(of_session._store.items())  # quicker to make and to read than an OrderedDict
         for name, value in of_request.items() if of_request else ():
             headers[name] = value
         if header_lines(headers) is not None:

@@ -3,6 +3,7 @@
 import functools
 import http.client
 import io
+import re
 from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any, Final
@@ -15,9 +16,20 @@ from urllib3.response import _get_decoder
 
 from swarmproof.load.locust_adapter.fast_requests.exchange import Exchange
 from swarmproof.load.locust_adapter.patches import add_lazy_attribute
-from swarmproof.protocols.http_parsing.heads import CHUNKED, REDIRECTS, Fields
+from swarmproof.protocols.http_parsing.heads import REDIRECTS, Fields, Head
 
 _MAX_CACHED_TYPES: Final = 256
+_BLANK_AT_END: Final = re.compile(rb"\r(?<=[ \t]\r)").search
+
+
+class _ReceivedHeaders(CaseInsensitiveDict[str]):
+    """Most scripts read no header, so the head is split only on demand."""
+
+    head: Head
+
+    @functools.cached_property
+    def _store(self) -> Any:
+        return _by_name(self.head.fields)
 
 
 def add_lazy_attributes() -> None:
@@ -30,13 +42,13 @@ def build_response(exchange: Exchange, adapter: Any) -> Any:
     head, body = exchange.head, exchange.body
     if head is None or body is None or head.status in REDIRECTS:
         return None
-    if (b" \r" in head.raw or b"\t\r" in head.raw) and any(value.endswith((" ", "\t")) for _, value in head.fields):
+    if _BLANK_AT_END(head.raw) and any(value.endswith((" ", "\t")) for _, value in head.fields):
         return None  # only some versions of urllib3 strip such a value
-    headers: Any = object.__new__(CaseInsensitiveDict)
-    fields = headers._store = _by_name(head.fields)
-    if head.size != CHUNKED and "transfer-encoding" in fields:  # urllib3 expects chunks even after a 204
-        return None
-    if head.encoding and (body := _decompress(body, headers["content-encoding"].lower())) is None:
+    if not head.size and head.values("transfer-encoding"):
+        return None  # urllib3 expects chunks even after a 204
+    headers = object.__new__(_ReceivedHeaders)
+    headers.head = head
+    if head.encoding and (body := _decompress(body, head.values("content-encoding")[0].lower())) is None:
         return None
     response = object.__new__(Response)
     response.__dict__ = {

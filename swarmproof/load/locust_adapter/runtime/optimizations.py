@@ -97,11 +97,8 @@ class Optimization:
         if are_switched_off():
             return _SWITCHED_OFF
         for library in self._libraries:
-            version, (first, last) = _version_of(library), TESTED[library]
-            if not first <= tuple(map(int, re.findall(r"\d+", version)[:2])) <= last:
-                return Obstacle(
-                    library, "{} is outside the tested versions, {}.{} to {}.{}".format(version, *first, *last)
-                )
+            if obstacle := _untested(library, _version_of(library), *TESTED[library]):
+                return obstacle
         return self._failure if with_self_test else None
 
     @functools.cached_property
@@ -114,7 +111,14 @@ class Optimization:
             return Obstacle("its self-test", f"raised {type(error).__name__}: {error}")
 
 
+@functools.cache  # each new connection asks
+def _untested(library: str, version: str, first: tuple[int, int], last: tuple[int, int]) -> Obstacle | None:
+    if first <= tuple(map(int, re.findall(r"\d+", version)[:2])) <= last:
+        return None
+    return Obstacle(library, "{} is outside the tested versions, {}.{} to {}.{}".format(version, *first, *last))
+
+
 def _version_of(library: str) -> str:
     if library == PYTHON:
         return "{}.{}".format(*sys.version_info)
-    return str(getattr(import_module(library), "__version__", "without a version"))
+    return str(getattr(sys.modules.get(library) or import_module(library), "__version__", "without a version"))
