@@ -116,7 +116,8 @@ class ProtocolUser(User):
         self.engine_connection: EngineConnection | None = None
         try:
             self.depth = options.value(environment.parsed_options, "depth")
-            open_load.check_options(environment.parsed_options)
+            if slot_of(gevent.getcurrent()) is None:  # visitors have a scheduler, which has checked them
+                open_load.check_options(environment.parsed_options)
             self.__configure(environment.parsed_options)
             self.client = self.__first_client(self.target(environment))
             if options.value(environment.parsed_options, "engine"):
@@ -281,6 +282,7 @@ class ProtocolUser(User):
         try:
             super().run()  # type: ignore[no-untyped-call]
         finally:
+            self.on_start = on_start  # the wrapper is a reference cycle with many objects
             self._kill_lanes()
             if slot is None:
                 self.client.recording.statistics.flush()
@@ -365,8 +367,9 @@ class ProtocolUser(User):
         self._kill_lanes()
 
     def _kill_lanes(self) -> None:
-        gevent.killall([lane.lane_greenlet for lane in self._lanes])
-        self._lanes = []
+        if self._lanes:
+            gevent.killall([lane.lane_greenlet for lane in self._lanes])
+            self._lanes = []
 
 
 def endpoint_of(target: Host) -> Endpoint:

@@ -227,6 +227,7 @@ def _connect(host: str, port: int) -> socket.socket:
     return connect_to_any([(family, address) for family, *_, address in found])
 
 
+@lru_cache
 def _numeric_family(host: str) -> int | None:
     for family in (socket.AF_INET, socket.AF_INET6):
         try:
@@ -239,6 +240,6 @@ def _numeric_family(host: str) -> int | None:
 
 def raw_socket(sock: socket.socket) -> "_socket.socket":
     """The same connection as the C socket without wrapper, non-blocking; `sock` is spent."""
-    raw = _socket.socket(fileno=sock.detach())
+    raw = _socket.socket(type=socket.SOCK_STREAM, proto=0, fileno=sock.detach())  # the kernel is asked for the rest
     raw.setblocking(False)
     return raw

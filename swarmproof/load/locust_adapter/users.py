@@ -61,7 +61,7 @@ def wait_interruptibly(user: Any, source: Any) -> Any:
     return result
 
 
-def set_task_set(user: Any, task_set: TaskSet) -> None:
+def set_task_set(user: Any, task_set: TaskSet | None) -> None:
     """Replace the root task set, at the latest in `on_start`."""
     patches.replace(user, "_taskset_instance", task_set)
 

@@ -116,6 +116,7 @@ class Encoder:
         self._default_headers = default_headers
         self._through_proxy = through_proxy
         self._templates: dict[Any, Template] = {}
+        self._seen_urls: set[int] = set()  # their hashes
         self._last_url = ""
         self._last: tuple[Any, Template] | None = None  # with its arguments: a request with headers may repeat too
         self._layouts: dict[Any, Layout] = {}
@@ -158,9 +159,15 @@ class Encoder:
         fields = self._fields(address, headers or {}, defaults, authorization)
         template = self.assemble(method, full, address, target, fields)
         if is_bare:
-            if len(self._templates) >= MAX_TEMPLATES:
-                self._templates.clear()
-            self._templates[method, url] = template
+            # Most URLs with ids never return, and their templates would only burden the garbage collector.
+            if hash(url) in self._seen_urls:
+                if len(self._templates) >= MAX_TEMPLATES:
+                    self._templates.clear()
+                self._templates[method, url] = template
+            else:
+                if len(self._seen_urls) >= MAX_TEMPLATES:
+                    self._seen_urls.clear()
+                self._seen_urls.add(hash(url))
         elif arguments is not None:
             for value in headers.values() if headers else ():
                 if type(value) is not str:

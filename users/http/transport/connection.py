@@ -2,6 +2,7 @@
 
 import ssl
 import sys
+from functools import partial
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
@@ -48,7 +49,7 @@ class HttpConnection(Connection):
     def __init__(self, endpoint: Endpoint, terms: Terms, on_stray: OnStray | None) -> None:
         super().__init__(
             endpoint,
-            self.new_reader,
+            partial(HttpReader, terms.most_body_bytes),  # a bound method would make a reference cycle
             timeout_s=terms.network_timeout_s,
             on_stray=on_stray,
             kernel_times=terms.kernel_times,
@@ -63,7 +64,7 @@ class HttpConnection(Connection):
         self._departures = departures_of_this_thread() if terms.hurries else None
 
     def new_reader(self) -> Session:
-        return HttpReader(self.terms.most_body_bytes)
+        return self._new_session()
 
     @property
     def was_used(self) -> bool:

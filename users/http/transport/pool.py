@@ -81,6 +81,10 @@ class Connections:
             connection.close_later()
         if self._all:
             self._all[0].close()
+        if self._lanes is None and len(self.free) == len(self._all) * self._depth:
+            # The user is in reference cycles, so its closed connections would wait for the garbage collector.
+            self._all = [connection for connection in self._all if connection.is_open]
+            self.free[:] = self._all * self._depth
 
 
 class Pool:

@@ -15,10 +15,12 @@ from locust.contrib.fasthttp import FastHttpSession
 from locust.user.users import PytestUser
 
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
+from swarmproof.load.locust_adapter.users import set_task_set
 
 logger = logging.getLogger(__name__)
 
 _LEFTOVERS: Final = "visit_leftovers"
+_WITH_USER: Final = TaskSet | HttpSession | FastHttpSession
 
 
 class Leftovers:
@@ -47,9 +49,10 @@ class Leftovers:
         _close_sessions(visitor)
         if not self._running():
             _drop_clients(visitor)
+            set_task_set(visitor, None)  # fewer objects in cycles make the garbage collector's pauses rarer
 
     def _running(self) -> list[Any]:
-        return [greenlet for greenlet in self.spawned if not greenlet.dead]
+        return [greenlet for greenlet in self.spawned if not greenlet.dead] if self.spawned else []
 
 
 def close_after_visit(close: Callable[[], None]) -> None:
@@ -88,7 +91,7 @@ def _captured_by(greenlet: Any) -> Iterator[Any]:
 
 
 def _is_part(value: Any, visitor: Any) -> bool:
-    return value is visitor or (isinstance(value, TaskSet | HttpSession | FastHttpSession) and value.user is visitor)
+    return value is visitor or (isinstance(value, _WITH_USER) and value.user is visitor)
 
 
 def _close_sessions(user: Any) -> None:
@@ -109,8 +112,8 @@ def _close_pools(session: Any) -> None:
     """urllib3 only forgets its pools, and a response that the script has kept would hold them open."""
     for adapter in session.adapters.values():
         for manager in (getattr(adapter, "poolmanager", None), *getattr(adapter, "proxy_manager", {}).values()):
-            if manager is not None:
-                pools = list(map(manager.pools.get, manager.pools.keys()))
+            if manager is not None and (keys := manager.pools.keys()):
+                pools = list(map(manager.pools.get, keys))
                 manager.clear()
                 for pool in pools:
                     pool.close()
@@ -123,7 +126,13 @@ def _drop_clients(visitor: Any) -> None:
     """
     attributes = vars(visitor)
     for name, value in list(attributes.items()):
-        kind = type(value)
-        is_client = name == "client" or hasattr(kind, "close")
+        kind: type = type(value)
+        is_client = name == "client" or _can_be_closed(kind)
         if is_client and not (_is_part(value, visitor) or kind.__module__.startswith("swarmproof.")):
             del attributes[name]
+
+
+@functools.lru_cache
+def _can_be_closed(kind: type) -> bool:
+    """For a class, `hasattr` costs an exception if the attribute is missing."""
+    return hasattr(kind, "close")
