@@ -157,7 +157,7 @@ class Shopper(Client):  # type: ignore[misc]
         load = Load(fresh_session=True)
 
     def on_start(self) -> None:
-        self.token = f"Bearer {os.urandom(60).hex()}"
+        self.token = "" if STEPS else f"Bearer {os.urandom(60).hex()}"  # no tool's visit has one
         self.cookie = ""
         if _name == "HttpUser":
             self.client.verify = BUNDLE

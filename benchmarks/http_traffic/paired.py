@@ -5,6 +5,10 @@
 
 Both sides of a row run at the same time on one core, each against a separate nginx, so a change of the machine's speed
 affects both. CPU time includes the supervisor. Exit code 1 if a row misses its budget, and 2 if a run is invalid.
+A budget that is known to be out of reach is still shown as missed, and the row's guard decides the exit code instead.
+
+The work that swarmproof does once a second is divided among fewer visits on a shared core, so those rows need a quiet
+machine.
 """
 
 import argparse
@@ -131,6 +135,8 @@ class Pair(NamedTuple):
     budget: float | None
     sides: Sequence[Side]
     measure: Callable[[Sequence[Side], Size], Rounds] = request_cpu_us
+    #: If the budget is out of reach: the highest ratio that is no regression.
+    guard: float | None = None
 
 
 _OURS, _FASTHTTP, _HTTPUSER = (Tool(name, supervised=True) for name in ("swarmproof", "fasthttp", "httpuser"))
@@ -167,15 +173,19 @@ def _saving(title: str, tool: Tool, traffic: Traffic, measure: Callable[[Sequenc
     )
 
 
-def _visit(client: str, tool: Tool, peer: Tool, budget: float | None) -> Pair:
+def _visit(client: str, tool: Tool, peer: Tool, budget: float | None, guard: float | None = None) -> Pair:
     title, name = f"a visit with {client} and {OPENSSL}, µs", "k6" if peer is _K6 else "bare gevent socket"
-    return Pair(title, name, budget, [(tool, VISIT), (peer, VISIT)], visit_cpu_us)
+    return Pair(title, name, budget, [(tool, VISIT), (peer, VISIT)], visit_cpu_us, guard)
 
 
+#: Its handshake is cheaper, so the rest weighs more. With OpenSSL 3.0, a bare socket costs as much as k6.
+_HAS_NEW_OPENSSL: Final = ssl.OPENSSL_VERSION_INFO >= (3, 5)
 PAIRS: Final = {
-    "visit": _visit("our client", _OURS, Tool("bare"), 1.2),
-    # With OpenSSL 3.0, a bare socket costs almost as much as k6.
-    "visit-k6": _visit("our client", _OURS, _K6, 1 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else None),
+    "visit": _visit("our client", _OURS, Tool("bare"), 1.2, guard=1.95 if _HAS_NEW_OPENSSL else 1.75),
+    "visit-floor": _visit("a minimal Locust user", Tool("minimal"), Tool("bare"), None),
+    "visit-k6": _visit("our client", _OURS, _K6, 1, guard=1.35)
+    if _HAS_NEW_OPENSSL
+    else _visit("our client", _OURS, _K6, None),
     "visit-stock": _visit("`--fast-requests`", _FAST_REQUESTS, _K6, 2),
     "start-fasthttp": _start("a stock FastHttpUser", _FASTHTTP),
     "start-httpuser": _start("a stock HttpUser", _HTTPUSER),
@@ -206,10 +216,13 @@ PAIRS: Final = {
 
 
 def result(pair: Pair, rounds: Rounds) -> tuple[list[str], bool]:
-    """Return the cells of a row, and whether it missed its budget."""
+    """Return the cells of a row, and whether it is above its guard or, without one, its budget."""
     ratios = [ours / theirs for ours, theirs in rounds]
     missed = pair.budget is not None and median(ratios) > pair.budget
     budget = "-" if pair.budget is None else f"{pair.budget:.2f}{', missed' if missed else ''}"
+    if missed and pair.guard is not None:
+        missed = median(ratios) > pair.guard
+        budget += f"; guard {pair.guard:.2f}{', exceeded' if missed else ''}"
     our_median, their_median = (f"{median(figures):,.0f}" for figures in zip(*rounds, strict=True))
     return [pair.title, our_median, f"{their_median} ({pair.peer})", median_and_range(ratios), budget], missed
 

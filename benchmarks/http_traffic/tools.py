@@ -79,8 +79,8 @@ class Tool(NamedTuple):
             return [find(self.program), "run", "--no-usage-report", "--quiet", "--address=", str(HERE / "k6.js")]
         if self.name == "wrk":
             return [self.program, "-t1", f"-c{users}", f"-d{LIMIT_S}", "--timeout=60", f"-s{HERE / 'wrk.lua'}", url]
-        if self.name == "bare":
-            return [self.program, str(HERE / "bare_visits.py")]
+        if self.name in ("bare", "minimal"):
+            return [self.program, str(HERE / "bare_visits.py"), self.name]
         files = f"{HERE / 'locustfile.py'}" + (f",{HERE / 'sampler.py'}" if self.profile else "")
         command = [self.program, "-m", *(("swarmproof", "run") if self.supervised else ("locust", "--headless"))]
         command += ["-f", files, "--only-summary", "--json-file", str(server.folder / "summary"), *self.options]

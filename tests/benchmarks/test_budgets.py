@@ -17,7 +17,10 @@ RUNS = {
     "short_run": ("--rounds=1", r"try orders.py` \| \d"),
     "envelope_and_f00d": ("--short --only=pipelined", BOUND),
     "failures": ("--rounds=2", r"with an id \| \d"),
-    "http_traffic.paired": ("--rows=visit,ledger-fasthttp,keep-fasthttp --rounds=1 --users=20", r"20 \(users\)"),
+    "http_traffic.paired": (
+        "--rows=visit,visit-floor,ledger-fasthttp,keep-fasthttp --rounds=1 --users=20",
+        r"20 \(users\)",
+    ),
     "http_traffic.punctual": ("--tools=swarmproof --rate=100 --seconds=1 --users=5", r"swarmproof \| .*100 \|"),
     "latency_fault": ("--rows link http --rounds=1", r"HTTP \| \d"),
     "master": ("--workers=6 --seconds=8", r"swarmproof .* ([1-9]\d*) of \1 \|\n"),

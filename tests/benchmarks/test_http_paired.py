@@ -17,5 +17,11 @@ def test_the_budget_applies_to_the_median_of_the_rounds_ratios():
     assert result(PAIRS["ledger"], [(100, 150), (300, 400), (200, 900)])[1]
 
 
+def test_a_guard_decides_the_exit_code_without_hiding_the_missed_budget():
+    pair = PAIRS["visit"]._replace(budget=1.2, guard=1.7)
+    rows = [result(pair, [(ours, 100)]) for ours in (110, 160, 180)]
+    assert [("missed" in cells[-1], fails) for cells, fails in rows] == [(False, False), (True, False), (True, True)]
+
+
 def test_one_connection_too_many_misses_the_budget():
     assert [result(PAIRS["keep-fasthttp"], [(opened, 5_000)])[1] for opened in (5_000, 5_001)] == [False, True]
