@@ -93,6 +93,9 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
         elif requests.end_s < impact.deadline_s and impact.healed_s < requests.end_s:
             step = f"let the load outlast the recovery deadline, or {step}"
     cause_name = "fault" if case.impacts else "outage"
+    if users.example.kind is InterruptionKind.PUSH and users.example.has_relapsed:  # some pushes did arrive
+        share, who = _share(impact, users.users), "it" if users.users == 1 else "they"
+        return Message(f"{share} no longer served regularly after the {cause_name}: {who} {symptom}", step)
     who = "they" if users.users == impact.users.unserved else f"{users.users} of them"
     return Message(
         f"{never_served(impact)} after the {cause_name}: {'it' if impact.users.unserved == 1 else who} {symptom}", step
