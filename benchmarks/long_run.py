@@ -1,7 +1,8 @@
 """CPU time and peak memory of everything that reads a long run: `python -m benchmarks.long_run --hours 10`.
 
 The run is generated: ten request names with log-normal response times, and a fault every ten minutes during which all
-requests fail. Each step is a process of its own. Exit code 1 if the report exceeds its budget or a count is wrong.
+requests fail. Each request is a task, and each fault interrupts all users. Each step is a separate process.
+Exit code 1 if the report exceeds its budget or a count is wrong.
 """
 
 import argparse
@@ -17,16 +18,20 @@ import numpy as np
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.records.measurements.bursts import Ending
+from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.progress import ProgressWriter
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 
 #: The report's CPU time is limited as a multiple of decoding the files, since seconds depend on the machine.
 BUDGET_RATIO, BUDGET_MB = 40, 500
 NAMES = [f"GET /page/{letter}" for letter in "abcdefghij"]
 START_S, FAULT_EVERY_S, FAULT_S = 1_000, 600, 5
+USER_CLASS, USERS_EACH = "Customer", 50
+TASKS = {name: f"{USER_CLASS}.page_{name[-1]}" for name in NAMES}
 
 _OPEN = "import sys; from swarmproof.records.run_directory import RunDirectory; run = RunDirectory.open(sys.argv[1]); "
 DECODE = """
@@ -53,7 +58,8 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
     run = RunDirectory(path)
     run.prepare()
     clock = [START_S * NS_PER_S, 1_800_000_000 * NS_PER_S]
-    load = {"clock": clock, "start_ns": START_S * NS_PER_S, "end_ns": (START_S + seconds) * NS_PER_S, "users": 50}
+    users = USERS_EACH * workers
+    load = {"clock": clock, "start_ns": START_S * NS_PER_S, "end_ns": (START_S + seconds) * NS_PER_S, "users": users}
     run.write_json(RUN_JSON, {"load": load, "thresholds": {"p99": "< 1s"}})
     down: set[int] = set()
     for number, at_s in enumerate(range(START_S + 30, START_S + seconds - 30, FAULT_EVERY_S) if with_faults else (), 1):
@@ -69,6 +75,7 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
     random = np.random.default_rng(1)
     times = [Histogram.of(random.lognormal(8.5, 0.6, each).astype(np.int64)).pack() for _ in range(997)]
     for worker in range(workers):
+        evidence = Evidence()
         log = LatencyLog(run.latency_dir / f"worker-{worker}.msgpack", f"worker-{worker}")
         for at_s in range(START_S, START_S + seconds):
             outcomes = [0, each, 0, 0] if at_s in down else [each, 0, 0, 0]
@@ -76,15 +83,41 @@ def generate(path: Path, seconds: int, rate: int, workers: int = 1, *, with_faul
             operations = {name: {at_s: [outcomes, times[place], times[place]]} for name, place in chosen}
             burst = [int(Ending.FAILED if at_s in down else Ending.SUCCEEDED), each, 0, US_PER_S - 1]
             bursts, span = {name: {at_s: [burst]} for name in NAMES}, [at_s * NS_PER_S, (at_s + 1) * NS_PER_S - 1]
-            log.append({"clock": clock, "operations": operations, "bursts": bursts, "span": span})
+            delta = {"clock": clock, "operations": operations, "bursts": bursts, "span": span}
+            tasks = [[TASKS[name], at_s, *rows[at_s][:2]] for name, rows in operations.items()]
+            _record_users(evidence, at_s, outcomes, down)
+            evidence.load.assign_to(f"worker-{worker}", evidence.is_connection_attempt)
+            log.append(delta | {"tasks": tasks, "evidence": evidence.take()})
         log.close()
     progress = ProgressWriter(run)
     for second in range(1, seconds + 1):
         figures = {"count": second * rate, "failed": 0, "unknown": 0, "rate": rate / 1, "p50_us": 5e3, "p99_us": 2e4}
-        line: dict[str, Any] = {"at_ns": (START_S + second) * NS_PER_S, "elapsed_s": second, "users": 50, **figures}
+        line: dict[str, Any] = {"at_ns": (START_S + second) * NS_PER_S, "elapsed_s": second, "users": users, **figures}
         progress.write(line | {"operations": dict.fromkeys(NAMES, figures)})
     progress.close()
     return len(down) * each * len(NAMES) * workers
+
+
+def _record_users(evidence: Evidence, at_s: int, outcomes: list[int], down: set[int]) -> None:
+    """Add one worker's second, in which each name had these `outcomes`."""
+    account = evidence.load.classes[USER_CLASS]
+    account.has_service = True
+    account.asked[at_s] = account.running[at_s] = USERS_EACH
+    account.started = account.active_users = USERS_EACH if at_s == START_S else 0
+    for name, task in TASKS.items():
+        account.requests[name] = account.task_ends[task] = outcomes
+        account.count_task(task, sum(outcomes))
+    if at_s in down:
+        account.unserved[at_s] = USERS_EACH
+    elif at_s - 1 in down:
+        began_s = at_s - FAULT_S
+        for name in NAMES:
+            row = Interruption(
+                USER_CLASS, InterruptionKind.FAILURE, name, InterruptionEnd.SERVED, began_s, began_s, at_s, at_s
+            )
+            row.served_s, row.resumed_s, row.previous_s = began_s, at_s, None if name == NAMES[0] else began_s
+            row.users, row.failures = USERS_EACH, FAULT_S * sum(outcomes)
+            evidence.interruptions.add_ended(row)
 
 
 def measure(arguments: list[str], exit_code: int = 0) -> tuple[float, float]:
