@@ -8,7 +8,7 @@ import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from operator import attrgetter
 from typing import Final
 
@@ -52,6 +52,8 @@ from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 from swarmproof.records.steps import tracked
 
 _FIRST_S: Final = attrgetter("first_s")
+#: The timelines of so many names with late failures are kept for the next fault. Each covers the whole run.
+_KEPT_TIMELINES: Final = 16
 
 
 class Outages:
@@ -125,6 +127,10 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         history = exact if exact is not None and names and all(map(exact.covers, names)) else None
         return requests.timeline(names, usual_until=impacts[0].first, history=history)
 
+    @lru_cache(_KEPT_TIMELINES)
+    def kept_timeline(name: str) -> Availability:
+        return timeline(requests.subjects.get(name, [name]))
+
     together = requests.working(impacts[0].first)
     dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]
     whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
@@ -138,7 +144,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     for impact in impacts:
         first, stop = (bisect_left(incidents, at_s, key=_FIRST_S) for at_s in (impact.first, impact.next_s))
         during = [incident for incident in incidents[first:stop] if _begins_in(incident, impact)]
-        weigh_late_failures(impact, whole, lambda name: timeline(requests.subjects.get(name, [name])))
+        weigh_late_failures(impact, whole, kept_timeline)
         blackout = _blackout(impact, whole)
         # Nobody has to ask for a push, so the time without one is the server's.
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
