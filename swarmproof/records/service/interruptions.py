@@ -7,8 +7,8 @@ its previous report. So they are known while the load runs, and after a process 
 import math
 import zlib
 from collections import defaultdict
-from collections.abc import Hashable, Iterable
-from dataclasses import dataclass, fields, replace
+from collections.abc import Container, Hashable, Iterable
+from dataclasses import dataclass, fields
 from enum import StrEnum
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
@@ -141,6 +141,11 @@ class Interruption:
 
 
 _values: Final = attrgetter(*(field.name for field in fields(Interruption)))
+_KIND_PLACE: Final = [field.name for field in fields(Interruption)].index("kind")
+#: By stored value. Calling the enums would take longer than the rest of reading a row.
+_KINDS: Final = {kind.value: kind for kind in InterruptionKind}
+_ENDS: Final = {ending.value: ending for ending in InterruptionEnd}
+_ACTIVITIES: Final = {activity.value: activity for activity in Activity}
 _traits: Final = attrgetter(
     "class_name", "kind", "ending", "was_regular", "has_relapsed", "is_primary", "activity", "destination"
 )
@@ -204,13 +209,17 @@ class _Packed(NamedTuple):
     def of(cls, at_s: float, rows: Iterable[Interruption]) -> "_Packed":
         return cls(at_s, 0.0, zlib.compress(msgpack.packb(list(map(_values, rows))), 1))
 
-    def rows(self) -> list[Interruption]:
-        return [_read(values, self.shift_s) for values in msgpack.unpackb(zlib.decompress(self.data))]
+    def rows(self, kinds: Container[str] | None) -> list[Interruption]:
+        stored = msgpack.unpackb(zlib.decompress(self.data))
+        return [_read(values, self.shift_s) for values in stored if kinds is None or values[_KIND_PLACE] in kinds]
 
 
 def _read(values: Iterable[Any], shift_s: float) -> Interruption:
     row = Interruption(*values)
-    row.kind, row.ending, row.activity = InterruptionKind(row.kind), InterruptionEnd(row.ending), Activity(row.activity)
+    try:
+        row.kind, row.ending, row.activity = _KINDS[row.kind], _ENDS[row.ending], _ACTIVITIES[row.activity]
+    except KeyError as error:
+        raise ValueError(f"an interruption has the unknown value {error}") from error
     for name in _TIMES if shift_s else ():
         if (at_s := getattr(row, name)) is not None:
             setattr(row, name, at_s + shift_s)
@@ -226,16 +235,19 @@ class Interruptions:
         #: By process. A master passes them on without unpacking them.
         self._open: dict[str, _Packed] = {}
 
-    def rows(self, since_s: float = -math.inf) -> list[Interruption]:
+    def rows(self, since_s: float = -math.inf, *, kinds: Container[str] | None = None) -> list[Interruption]:
         """Return those that had not ended before this time, in no particular order."""
-        rows = self._ended_rows(since_s)
+        rows = self._ended_rows(since_s, kinds)
         for process, packed in interruptible(list(self._open.items())):
-            rows += [replace(row, process=process) for row in packed.rows()]
+            for row in packed.rows(kinds):
+                row.process = process
+                rows.append(row)
         return [row for row in rows if row.end_s >= since_s]
 
-    def _ended_rows(self, since_s: float = -math.inf) -> list[Interruption]:
-        recent, chunks = list(self._ended), [chunk for chunk in self._chunks if chunk.at_s >= since_s]
-        return [row for chunk in interruptible(chunks) for row in chunk.rows()] + recent
+    def _ended_rows(self, since_s: float = -math.inf, kinds: Container[str] | None = None) -> list[Interruption]:
+        recent = [row for row in self._ended if kinds is None or row.kind in kinds]
+        chunks = [chunk for chunk in self._chunks if chunk.at_s >= since_s]
+        return [row for chunk in interruptible(chunks) for row in chunk.rows(kinds)] + recent
 
     def add_ended(self, row: Interruption) -> None:
         self._ended.append(row)

@@ -39,10 +39,9 @@ class TaskTimes:
 
     def add(self, rows: Iterable[Sequence[Any]], shift_s: int = 0) -> None:
         """Add the rows of a delta. Errors: ValueError, TypeError."""
-        for name, second, ends, durations in rows:
+        for name, second, (completed, failed, sent_nothing, cut_off), durations in rows:
             self._names.add(str(name))
-            counts = tuple(TaskEnds._make(map(int, ends)))
-            row = counts, checked(durations), NO_TIMES
+            row = (int(completed), int(failed), int(sent_nothing), int(cut_off)), checked(durations), NO_TIMES
             self._pages.add(str(name), int(second) + shift_s, row)
             self._quick_failures.add(str(name), row)
 

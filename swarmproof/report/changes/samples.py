@@ -2,9 +2,11 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import accumulate, chain, starmap
+from functools import cache
+from itertools import accumulate, chain, pairwise, starmap
 from typing import Final, NamedTuple, TypeVar
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, PHASES, Stretch
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.outages.baseline import Counts
@@ -17,6 +19,8 @@ from swarmproof.records.run.faults import FaultRecord
 WHOLE: Final = "whole"
 #: The phases reach at most so far beyond the requests, since a damaged run.json can give the load any length.
 _LONGEST_SILENCE_S: Final = 3600
+#: The times of so many seconds are added up once, because the phases read most of a run several times.
+_BLOCK_S: Final = 128
 
 T = TypeVar("T")
 
@@ -50,6 +54,16 @@ class Series(NamedTuple):
 
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
         return Outcomes.total(_within(self.seconds, stretches))
+
+    def cached(self) -> "Series":
+        """Return an equal series that keeps the times which it has read."""
+        of_block = cache(self.times)
+
+        def times(first: int, stop: int) -> Histogram:
+            edges = first, *range((first // _BLOCK_S + 1) * _BLOCK_S, stop, _BLOCK_S), stop
+            return merge(list(starmap(of_block, interruptible(pairwise(edges)))))
+
+        return self._replace(times=times)
 
 
 def _within(by_second: Mapping[int, T], stretches: Iterable[Stretch]) -> Iterable[T]:

@@ -32,9 +32,8 @@ class Kind(StrEnum):
 
 def subjects_of(store: LatencyStore) -> Iterator[tuple[str, Kind, Series]]:
     evidence, routes = store.evidence, Counter(map(route_of, store.operations()))
-    regular = {
-        (row.kind, route_of(row.name), row.destination) for row in evidence.interruptions.rows() if row.was_regular
-    }
+    rows = evidence.interruptions.rows(kinds={InterruptionKind.REDIRECT, InterruptionKind.PUSH})
+    regular = {(row.kind, route_of(row.name), row.destination) for row in rows if row.was_regular}
     redirected: dict[str, Counter[int]] = defaultdict(Counter)
     for (route, destination), seconds in evidence.redirects.seconds.items():
         # Redirects are counted by route, so they cannot be divided among several names.

@@ -157,6 +157,7 @@ class _Comparison:
         self._all_before = Counts(ok, failed + unknown)
 
     def row(self, name: str, kind: Kind, series: Series) -> Row:
+        series = series.cached()
         samples = self.phases.samples(series)
         figures = {phase: Figures.of(sample) for phase, sample in samples.items()}
         not_recovered = name in self._unrecovered and kind not in (Kind.TASK, Kind.CONNECTION)

@@ -13,6 +13,7 @@ from swarmproof.records.measurements.latency import SERVICE
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_atomically
+from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.comparison.comparing import start_time
 from swarmproof.report.contents import Contents, read_contents
@@ -106,7 +107,7 @@ def render_html(contents: Contents) -> str:
             contents.failure_examples,
             read_example_logs(contents.run),
             contents.start_ns or 0,
-            contents.latency.evidence.interruptions.rows(),
+            contents.latency.evidence.interruptions.rows(kinds={InterruptionKind.REDIRECT}),
         ),
         violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],

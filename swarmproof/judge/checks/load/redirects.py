@@ -64,8 +64,8 @@ def _lasting_redirects(
 ) -> dict[tuple[str, str], list[Interruption]]:
     """Group them by route and destination. Those that began after a fault are judged as part of its recovery."""
     groups = defaultdict(list)
-    for row in latency.evidence.interruptions.rows():
-        is_lasting = row.kind is InterruptionKind.REDIRECT and row.ending is not InterruptionEnd.SERVED
+    for row in latency.evidence.interruptions.rows(kinds={InterruptionKind.REDIRECT}):
+        is_lasting = row.ending is not InterruptionEnd.SERVED
         if is_lasting and all(row.noticed_s * NS_PER_S < fault.requested_ns for fault in faults):
             groups[route_of(row.name), row.destination].append(row)
     return {key: rows for key, rows in groups.items() if any(row.was_regular for row in rows)}
