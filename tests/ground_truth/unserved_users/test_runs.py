@@ -94,7 +94,10 @@ def test_after_a_restart(tmp_path, way, protocol, workers, is_healthy):
     first_s = {row["user"]: row["at_s"] for row in reversed(case.rows(step=step, answer="ok", restarted=True))}
     true_s = max(first_s.values()) - fault.requested_ns / 1e9
     assert users.at_least_s <= true_s + DELIVERY_S
-    assert users.after_s == pytest.approx(true_s, abs=DELIVERY_S)
+    # The upper bound also covers the victims' first replies on the routes that still work for them.
+    any_s = {row["user"]: row["at_s"] for row in reversed(case.rows(answer="ok", restarted=True))}
+    latest_s = max(true_s, max(any_s.values()) - fault.requested_ns / 1e9)
+    assert true_s - DELIVERY_S <= users.after_s <= latest_s + DELIVERY_S
     assert bool(result.fields.answers["limits"]) == is_healthy
     assert result.returncode in ([EXIT_VALID] if is_healthy else [EXIT_INVALID, EXIT_UNKNOWN])
 
