@@ -80,6 +80,19 @@ class FaultWindow:
             found = (self._of_pause(row, background) for row in interruptible(rows))
         return filter(None, found)
 
+    def last_attempts(self, pending: Sequence[Interruption], fates: Sequence[Fate]) -> Iterator[Fate]:
+        """Yield the requests in which the end of the load found users that kept timing out.
+
+        These are too short to prove anything, but they are the primary rows, which count such users across routes.
+        """
+        classes = {fate.row.class_name for fate in fates if fate.outcome is Outcome.UNSERVED}
+        judged = {id(fate.row) for fate in fates}
+        for row in pending:
+            if row.class_name in classes and row.is_waiting and id(row) not in judged:
+                was_affected = self.impact.begin_s <= (row.previous_s or 0) < self.impact.next_s
+                if was_affected and 0 < (row.served_s or 0) < self.impact.healed_s:
+                    yield Fate(row, Outcome.UNSERVED)
+
     def _of_attempts(self, row: Interruption, background: Background, *, is_lasting: bool) -> Fate | None:
         is_over = row.resumed_s is not None or row.ending is InterruptionEnd.SERVED
         if is_over and not background.was_expected(row):

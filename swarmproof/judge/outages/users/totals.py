@@ -44,8 +44,9 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         background = Background(rows, names[route] or sorted({row.name for row in rows}), requests, impacts)
         for window, within in _by_window(rows, windows).items():
             fates[window] += window.fates(within, background)
+    pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
     for window in windows:
-        window.impact.users = _count(window, fates[window])
+        window.impact.users = _count(window, [*fates[window], *window.last_attempts(pending, fates[window])])
         window.impact.unserved = list(_unserved(window.impact, fates[window]))
         window.impact.waiting = list(_waiting(fates[window]))
         _add_bounds(window, fates[window], requests)

@@ -371,3 +371,16 @@ def test_a_new_connection_is_no_service(beside, faults):
     verdict, limit, *each = judged(Crowd(script, users=8, faults=faults))
     assert (verdict, limit) == (VALID, VALID)
     assert {(users.affected, users.served_again, users.reconnected) for users in each} == {(8, 2, 6)}
+
+
+@pytest.mark.parametrize("end_s", [30, 33, 36])
+def test_users_that_time_out_on_different_routes_are_all_counted(end_s):
+    def script(user):
+        name = ORDER if user.number % 2 else PAGE
+        while True:
+            hangs = user.number < 10 and user.now_s > 12
+            yield from user.request(name, fails=hangs or user.crowd.is_down, takes_s=5 if hangs else 0.005)
+            yield from user.think(0.5)
+
+    *_, users = judged(Crowd(script, users=14, end_s=end_s))
+    assert (users.served_again, users.unserved) == (4, 10)
