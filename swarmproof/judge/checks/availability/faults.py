@@ -25,6 +25,7 @@ from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.verdict import UNKNOWN, VALID, Examined, lasting, plural
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import (
     ALL_SYNCED,
     FILES_ELSEWHERE,
@@ -236,9 +237,20 @@ def _successes_before(case: Case, at_ns: int) -> int:
     if case.latency is None:
         return recorded
     first, stop = since // NS_PER_S, at_ns // NS_PER_S + 1
-    flowing = case.latency.evidence.streams.flowing_seconds().intersection(range(first, stop))
+    if answered := case.latency.outcomes(None, first, stop)[0]:
+        return max(recorded, answered)
+    flowing = _seconds_with_pushes(case, stop).intersection(range(first, stop))
     held = open_before(combined(holding_classes(case.latency).values()), stop - 1)
-    return max(recorded, case.latency.outcomes(None, first, stop)[0] or len(flowing) or held)
+    return max(recorded, len(flowing) or held)
+
+
+def _seconds_with_pushes(case: Case, fault_s: int) -> set[int]:
+    """When streams or listeners got data. The totals of a run leave that out as soon as it has a login."""
+    requests = case.outages.requests
+    latency = requests.latency
+    names = set(latency.rows_in(Role.PUSH)).intersection(requests.working(fault_s))
+    pushed = {at_s for name in names for at_s, _, outcomes in latency.counts_by_second(name) if outcomes[0]}
+    return pushed | latency.evidence.streams.flowing_seconds()
 
 
 def _successes_of_slow_users(case: Case, at_ns: int) -> int:
@@ -248,7 +260,7 @@ def _successes_of_slow_users(case: Case, at_ns: int) -> int:
     now = at_ns // NS_PER_S
     seconds = range(max(now - _PACE_WITHIN_S, case.start_ns // NS_PER_S), now + _PACE_WITHIN_S)
     outcomes = {second: latency.outcomes(None, second, second + 1) for second in seconds}
-    flowing = latency.evidence.streams.flowing_seconds()
+    flowing = _seconds_with_pushes(case, now)
     active = [second for second in seconds if any(outcomes[second][:3]) or second in flowing]
     last = max((second for second in active if second < now), default=None)
     if last is None or (now - last) * NS_PER_S > _usual_pause_ns(case, np.array(active, np.int64) * NS_PER_S):

@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from swarmproof.judge.checks.availability import faults as faults_check
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
@@ -272,6 +273,7 @@ def test_listeners_with_a_login_recover_and_end_the_load():
 
     case = Crowd(script, users=6, end_s=30).case(recovery="< 3s")
     assert (thresholds.check(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
+    assert faults_check.check(case).evidence["faults"][0]["succeeded_before"]
 
 
 def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75, victims=4, drops=True, has_snapshot=False):
