@@ -35,7 +35,7 @@ def add_cookies(request: Any, jar: Any, of_request: Any, origin: str) -> None:
         return
     del request._cookies
     request.session_cookies = cookies
-    sent = []
+    sent: list[tuple[int, int, str]] = []  # these sort by longest path, then as in the jar
     for cookie in cookies:
         is_for_path = cookie.path == "/" or _is_for_path(cookie.path, request.url[len(origin) :])
         if is_for_path and _is_for_origin(cookie.domain, cookie.secure, origin):

@@ -28,7 +28,7 @@ class _ReceivedHeaders(CaseInsensitiveDict[str]):
     head: Head
 
     @functools.cached_property
-    def _store(self) -> Any:
+    def _store(self) -> Any:  # type: ignore[override]  # it can be assigned all the same
         return _by_name(self.head.fields)
 
 
