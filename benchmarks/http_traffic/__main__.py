@@ -69,7 +69,8 @@ def _compare_footprints(tools: Sequence[Tool], arguments: argparse.Namespace) ->
             measured = many_users.footprint(tool, arguments.many_users, arguments.seconds)
             results[tool.name].append(measured)
             runs.append({"round": number, "tool": tool.name, **measured._asdict()})
-            print(f"round {number}, {tool.name}: {measured.peak_mib:,.0f} MiB", file=sys.stderr)
+            figures = f"{measured.peak_mib:,.0f} MiB, ramp-up {measured.ramp_up_s:.1f} s"
+            print(f"round {number}, {tool.name}: {figures}", file=sys.stderr)
     print(footprints_table(arguments.many_users, results))
     return runs
 
