@@ -98,6 +98,10 @@ class WebSocketSession(Session):
     def error(self) -> RemoteProtocolError | None:  # type: ignore[override]
         return self._ws.error
 
+    @property
+    def error_source(self) -> Any:
+        return self._ws if type(self).error is WebSocketSession.error else self
+
     def read(self, payload: str | bytes) -> Any:
         """A text (str) or binary (bytes) message as a reply with a `request_id`, or None to skip it."""
         raise NotImplementedError

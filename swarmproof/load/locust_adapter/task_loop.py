@@ -104,14 +104,16 @@ class TaskLoop(DefaultTaskSet):
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
         task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
-        runs_of = self._runs_of
+        previous: Any = None  # the last plain task, whose count is `runs`
+        runs, runs_of = _NOT_INLINED, self._runs_of
         lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
         lane.has_failed = False
         while True:
-            try:
-                runs = runs_of[task]
-            except (KeyError, TypeError):  # a callable object need not be hashable
-                runs = self._find_runs(task, life)
+            if task is not previous:
+                try:
+                    previous, runs = task, runs_of[task]
+                except (KeyError, TypeError):  # a callable object need not be hashable
+                    previous, runs = None, self._find_runs(task, life)
             if runs.untimed > 0:  # as in `count_tasks`, without its call
                 life.tasks += 1
                 served_ns = service.served_ns

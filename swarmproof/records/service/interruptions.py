@@ -45,11 +45,11 @@ class InterruptionKind(StrEnum):
 
 class InterruptionEnd(StrEnum):
     SERVED = "served"
-    #: It still lasted at the latest report of its process, or at the end of the load.
+    #: It still lasted at the latest report of its process, or when the test was stopped.
     OPEN = "open"
     #: The user ended by itself.
     STOPPED = "stopped"
-    #: The user was no longer needed, as in a ramp-down.
+    #: The user was no longer needed, as in a ramp-down or at the end of a schedule.
     EXCUSED = "excused"
 
 
