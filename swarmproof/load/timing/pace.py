@@ -21,6 +21,9 @@ a delay for the users that had to wait.
 Think time is `wait_time`, `self.wait()`, and every other pause of a task: `gevent.sleep`, an event, or a socket of the
 script. gevent reports such pauses to `Pace.pauses`. Our connections wait for replies without passing through that hook,
 so it costs a request nothing.
+
+Greenlets that a task spawns share its client. The timeline is that of the greenlet which used the client last. What
+another one has waited for is unknown, so its request or think time counts from the moment that it asks for it.
 """
 
 from time import monotonic_ns
@@ -72,20 +75,24 @@ class Pace:
 
     def intended(self) -> int:
         """Return the intended start of the request that is about to be sent."""
-        if monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
+        if getcurrent() is not self._greenlet:
+            self._change_greenlet()
+        elif monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
             self._end_work()
         self._resumed_ns = _NOT_RUNNING
         if self._pause_end_ns:
             self._end_pause()
-            if self._greenlet is None:  # so that `end_wait` finds it for the first request too
-                self.watch(getcurrent())
         return self.ready_ns
+
+    def _change_greenlet(self) -> None:
+        self._stop_watching()
+        self.watch(getcurrent())
 
     def pauses(self) -> None:
         """Note that the task begins to wait for something other than a reply. gevent calls this."""
         self._end_work()
         seconds = watch_sleep(self._begin_work)  # being woken late must be distinguished from computing afterwards
-        if seconds is None:
+        if seconds is None or getcurrent() is not self._greenlet:
             self._pause_end_ns = _UNKNOWN_END
         elif seconds > 0:  # `sleep(0)` is no think time
             self._pause_end_ns = monotonic_ns() + int(seconds * NS_PER_S)
@@ -170,15 +177,15 @@ class Pace:
 
     def think(self, seconds: float) -> None:
         """Sleep until `seconds` after `ready_ns`. Even a think time of 0 lets other greenlets run."""
-        if monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
+        if getcurrent() is not self._greenlet:
+            self._change_greenlet()
+        elif monotonic_ns() - self._resumed_ns > MIN_WORK_NS:
             self._end_work()
         self._resumed_ns = _NOT_RUNNING
         if not self.has_yielded or self._pause_end_ns:
             self._end_pause()  # the think time does not follow a reply
         think_ns = int(seconds * NS_PER_S)
         due_ns = self.ready_ns + think_ns
-        if think_ns > 0 and getcurrent() is not self._greenlet:
-            self.watch(getcurrent())  # the pace of another client must learn of this pause
         self._pause_end_ns = _UNKNOWN_END  # in case it is interrupted, or another greenlet sends meanwhile
         if think_ns >= LONG_THINK_NS:
             late_ns = due_sleep.sleep_past(due_ns)

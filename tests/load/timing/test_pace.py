@@ -245,3 +245,37 @@ def test_a_pause_takes_nothing_from_the_think_time_after_it() -> None:
         gevent.sleep(pause_ms / 1000)
         pace.think(0.03)
         assert monotonic_ns() - end_ns >= 30 * MS
+
+
+@pytest.mark.parametrize("pause", [sleeping, waiting])
+@pytest.mark.parametrize("is_spawned", [False, True])
+def test_a_pause_after_parallel_requests_is_in_no_response_time(pause: Any, is_spawned: bool) -> None:
+    with asking() as (client, taken_ms):
+        for _ in range(3):
+            gevent.spawn(client.echo, b"x").get()
+            pause(0.02)
+            began_ns = monotonic_ns()
+            gevent.spawn(client.echo, b"y").get() if is_spawned else client.echo(b"y")
+            assert taken_ms["echo"][-1] <= (monotonic_ns() - began_ns) / MS
+
+
+def test_a_pause_after_parallel_requests_takes_nothing_from_the_think_time() -> None:
+    pace = Pace()
+    gevent.spawn(lambda: pace.returned(monotonic_ns())).get()
+    gevent.sleep(0.03)
+    began_ns = monotonic_ns()
+    pace.think(0.03)
+    assert monotonic_ns() - began_ns >= 30 * MS
+
+
+def test_a_background_request_does_not_end_the_pause_of_a_task() -> None:
+    def send_and_sleep() -> None:
+        pace.intended()
+        gevent.sleep(0.001)
+
+    pace = Pace()
+    pace.returned(began_ns := monotonic_ns())
+    background = gevent.spawn(send_and_sleep)
+    gevent.sleep(0.05)
+    assert pace.intended() - began_ns >= 45 * MS
+    background.get()
