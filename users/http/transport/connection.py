@@ -64,7 +64,7 @@ class HttpConnection(Connection):
         self._departures = departures_of_this_thread() if terms.hurries else None
 
     def new_reader(self) -> Session:
-        return self._new_session()
+        return HttpReader(self.terms.most_body_bytes)
 
     @property
     def was_used(self) -> bool:
