@@ -23,6 +23,7 @@ _ADDRESS = ("127.0.0.1", int(os.environ["TRAFFIC_HOST"].rpartition(":")[2]))
 _STEPS = range(1, int(os.environ["TRAFFIC_VISIT_REQUESTS"]) + 1)
 _LIMIT_S = int(os.environ["TRAFFIC_LIMIT_S"])
 _counts = {"num_requests": 0, "num_failures": 0}
+_visitors = Group()
 
 
 def _connect(context: ssl.SSLContext) -> ssl.SSLSocket:
@@ -76,8 +77,8 @@ def _minimal_visit(context: ssl.SSLContext) -> Callable[[], object]:
                     self.environment.stats.log_request("GET", f"step {step}", took_ms, head.size)
             raise StopUser
 
-    environment, visitors = Environment(), Group()
-    return lambda: Visitor(environment).start(visitors).get()
+    environment = Environment()
+    return lambda: Visitor(environment).start(_visitors).get()
 
 
 def _repeat(visit: Callable[[], object]) -> None:
@@ -93,6 +94,7 @@ def main() -> None:
     users = [gevent.spawn(_repeat, visit) for _ in range(int(os.environ["TRAFFIC_USERS"]))]
     gevent.signal_handler(signal.SIGTERM, gevent.killall, users)
     gevent.joinall(users, timeout=_LIMIT_S, raise_error=True)
+    _visitors.kill()
     Path("summary.json").write_bytes(orjson.dumps([_counts]))
 
 

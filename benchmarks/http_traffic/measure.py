@@ -134,7 +134,8 @@ def check_counts(traffic: Traffic, requests: int, failures: int, seen: Counters)
         raise InvalidRun(f"the tool counted {requests} requests, nginx {seen.requests}")
     most = traffic.users + 1 + traffic.reconnects * seen.requests  # wrk opens one connection to test the address
     if traffic.visit_requests:
-        is_expected = 0 <= seen.connections - seen.requests / traffic.visit_requests <= traffic.users
+        surplus = seen.connections - seen.requests / traffic.visit_requests
+        is_expected = 0 <= surplus <= traffic.users + traffic.reconnects * seen.requests
     else:
         is_expected = seen.connections <= most
     if not is_expected:

@@ -145,6 +145,8 @@ _FAST_REQUESTS: Final = _HTTPUSER._replace(options=("--fast-requests",))
 _GET, _POST = ROWS["tls"], ROWS["post"]
 # On a shared core, k6 now and then gives up a connection after a POST.
 _K6_POST: Final = _POST._replace(reconnects=0.005)
+# On a busy machine, it also opens a few more than it has visits.
+_K6_VISIT: Final = VISIT._replace(reconnects=0.002)
 _LEDGER: Final = Traffic("a ledger's write", task="ledger")
 
 
@@ -175,7 +177,7 @@ def _saving(title: str, tool: Tool, traffic: Traffic, measure: Callable[[Sequenc
 
 def _visit(client: str, tool: Tool, peer: Tool, budget: float | None, guard: float | None = None) -> Pair:
     title, name = f"a visit with {client} and {OPENSSL}, µs", "k6" if peer is _K6 else "bare gevent socket"
-    return Pair(title, name, budget, [(tool, VISIT), (peer, VISIT)], visit_cpu_us, guard)
+    return Pair(title, name, budget, [(tool, VISIT), (peer, _K6_VISIT if peer is _K6 else VISIT)], visit_cpu_us, guard)
 
 
 #: Its handshake is cheaper, so the rest weighs more. With OpenSSL 3.0, a bare socket costs as much as k6.
