@@ -48,6 +48,7 @@ from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.timing import open_load
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 
@@ -298,7 +299,9 @@ class Client(BaseClient):
         try:
             while True:
                 if not connection.is_ready:
-                    self._open_for(name, request)
+                    paused_ns = self._open_for(name, request)
+                    if not first_call_ns:  # a request cannot be due after it was first sent
+                        intended_ns += paused_ns
                 request_id, data, expected = self._encode(connection.next_id(), request)
                 if exchange is not None:
                     call = Call()
@@ -418,7 +421,7 @@ class Client(BaseClient):
         failure: RequestFailure | None = None
         try:
             if not connection.is_ready and not self.connector.is_in_push:
-                self._open_for(name, request)
+                intended_ns += self._open_for(name, request)
             request_id, data, _ = self._encode(connection.next_id(), request)
             call_ns = monotonic_ns()
             connection.post(request_id, data)
@@ -486,12 +489,17 @@ class Client(BaseClient):
         finally:
             self._engines_id = None
 
-    def _open_for(self, name: str, request: Any) -> None:
+    def _open_for(self, name: str, request: Any) -> int:
+        """Connect for a request. Returns how long the client paused meanwhile, which is think time."""
+        began_ns = monotonic_ns()
         try:
             self._open()
         finally:
             self.connector.start_requests.note_request(name, request, is_sent=self.connection.is_open)
             self.connector.update_readiness()
+        paused_ns = self.connector.paused_since_ns(began_ns)
+        recorder.think_ns += paused_ns
+        return paused_ns
 
     @property
     def _checked_id(self) -> Any:

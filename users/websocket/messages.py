@@ -53,6 +53,8 @@ _FIRST_SUBSCRIPTION: Final = 1
 #: A subscription may be a login that the next message depends on, but need not have an answer with its id.
 _SUBSCRIPTION_S: Final = 0.25
 _ALL_SUBSCRIPTIONS_S: Final = 0.5
+#: By user class, the ids of the subscriptions that have ever been answered. Only a wait for these is the server's time.
+_WITH_ANSWERS: Final[WeakKeyDictionary[type, set[int]]] = WeakKeyDictionary()
 #: By Locust environment, the request names that have had a reply other than an error.
 _WITH_RESULTS: Final[WeakKeyDictionary[Any, set[str]]] = WeakKeyDictionary()
 _MAX_NAMES: Final = 10_000
@@ -114,6 +116,7 @@ class MessagesSession(WebSocketSession):
             if request_id not in self.answered:
                 return Received(request_id, payload)
             self.answered[request_id].set()
+            _WITH_ANSWERS.setdefault(type(self._user), set()).add(request_id)
         if self._on_own is None:
             return Push("message", payload, error=error_object_in(payload))
         before_ns, self._heard_ns = self._heard_ns, monotonic_ns()
@@ -185,7 +188,10 @@ class WebSocketMessagesClient(CallClient):
         for (request_id, answered), message in zip(session.answered.items(), self.user.subscriptions, strict=False):
             self.connection.send(self._frame(request_id, message))
             if (wait_s := min(_SUBSCRIPTION_S, deadline - time.monotonic())) > 0:
+                began_ns = monotonic_ns()
                 self.connection.wait_for(answered, wait_s)
+                if request_id not in _WITH_ANSWERS.get(type(self.user), ()):
+                    self.connector.pauses_ns += ((began_ns, monotonic_ns()),)
         super().set_up()
 
     def _session(self) -> Session:

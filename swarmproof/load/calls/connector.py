@@ -55,6 +55,7 @@ class Connector:
         "has_on_connect",
         "is_in_push",
         "is_reader",
+        "pauses_ns",
         "preparing",
         "start_requests",
     )
@@ -77,6 +78,8 @@ class Connector:
         self._prepared: Any = None
         self._dialled_ns = self._prepared_ns = 0
         self._backoff_s = 0.0
+        #: The periods in which the latest `set_up` waited although the server owed nothing. No time includes them.
+        self.pauses_ns: tuple[tuple[int, int], ...] = ()
 
     @property
     def is_direct(self) -> bool:
@@ -99,6 +102,10 @@ class Connector:
                 self._opener.open(self._connect, 0.0, 0.0, None)
             if not self._client.connection.is_open:  # if it is, another lane may already be preparing its successor
                 return
+
+    def paused_since_ns(self, since_ns: int) -> int:
+        """Return how much of `pauses_ns` lies after this time."""
+        return sum(max(0, end_ns - max(begin_ns, since_ns)) for begin_ns, end_ns in self.pauses_ns)
 
     @contextlib.contextmanager
     def starting(self) -> Iterator[None]:
@@ -181,7 +188,7 @@ class Connector:
         self._back_off()
         self._is_switching = False
         self._prepared = None
-        self._dialled_ns = 0
+        self._dialled_ns, self.pauses_ns = 0, ()
         client.connection.open(client.connect_deadline_s, on_attempt=self._on_attempt)
         began_ns = self._dialled_ns
         self.start_requests.note_connection()
@@ -194,7 +201,7 @@ class Connector:
         count_connection(client.user, self._prepared)
         self.update_readiness()
         if began_ns:
-            client.recording.connection_attempt(began_ns, self._prepared_ns)
+            client.recording.connection_attempt(began_ns + self.paused_since_ns(began_ns), self._prepared_ns)
 
     def _on_attempt(self, started_ns: int, ended_ns: int, failure: ConnectFailed | None) -> None:
         if failure is None:

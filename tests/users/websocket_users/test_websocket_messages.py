@@ -1,6 +1,7 @@
 """WebSocket messages of one's own: answers go to their requests, and what the server says by itself is counted."""
 
 import json
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -184,3 +185,37 @@ def test_a_wrong_message_of_the_servers_own_is_a_failure(server: Server) -> None
             while told.good["trade"] + told.bad.total() < TRADES:
                 user.client.listen(0.01)
         assert told.bad == {("trade", PAYLOAD): 1}
+
+
+@pytest.mark.parametrize("is_answered", [False, True])
+@pytest.mark.parametrize("method", ["request", "send"])
+def test_the_wait_after_a_subscription_counts_only_if_the_server_answers_it(
+    server: Server, monkeypatch: pytest.MonkeyPatch, method: str, is_answered: bool
+) -> None:
+    class Greeter(WebSocketMessagesUser):
+        abstract = True
+        subscriptions = ({"op": "hello"},)
+        encode, reply_to = TickerUser.encode, TickerUser.reply_to
+
+    def answer(request: dict[str, Any]) -> dict[str, Any]:
+        if request["op"] == "hello":
+            if not is_answered:
+                return {}
+            time.sleep(0.3)  # longer than the client waits
+        return {"id": request["id"]}
+
+    monkeypatch.setattr(ticker_server, "answer", answer)
+    with in_process(Greeter, host(server)) as (user, _):
+        assert user.client.request({"op": "price"})
+        user.client.close()
+        recorder.gather()
+        recorder.latency.reset()
+        began_ns = time.monotonic_ns()
+        user.client.pace.returned(began_ns)
+        assert getattr(user.client, method)({"op": "price"}, name="price")
+        took_us = (time.monotonic_ns() - began_ns) / 1000
+    store = LatencyStore()
+    store.add(recorder.flush())
+    for name in "connect", "price":
+        recorded_us = store.histogram(f"websocket {name}").max_us
+        assert recorded_us > 200_000 if is_answered else 0 < recorded_us < took_us - 200_000
