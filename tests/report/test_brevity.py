@@ -99,6 +99,14 @@ def test_a_recovery_names_the_requests_that_it_does_not_cover(tmp_path):
     assert recovery_text(contents).endswith(": POST /login)")
 
 
+def test_the_requests_bound_is_not_given_as_exact_beside_the_users_range(tmp_path):
+    contents = killed(tmp_path)
+    users = {"fault": 1, "present": 20, "affected": 20, "served_again": 20, "at_least_s": 8.38, "after_s": 9.55}
+    recovery = {"at_least_s": 8.38, "after_s": 9.29, "users": [users]}
+    contents.use_verdict(Verdict([passed("liveness", recovery=recovery)]))
+    assert "within 9.3 s" in recovery_text(contents)
+
+
 def test_counts_say_that_they_omit_the_warm_up(tmp_path):
     contents = killed(tmp_path)
     assert "warm-up" not in printed(contents)

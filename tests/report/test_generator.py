@@ -56,3 +56,8 @@ def test_advice_is_a_line_of_its_own() -> None:
 def test_an_overload_is_no_longer_than_the_load(lagged: Any, lengths: list[str]) -> None:
     load = {"start_ns": 100_500 * 10**6, "end_ns": 112_800 * 10**6, "lagged_seconds": list(lagged)}
     assert [re.findall(r"\d+", line)[0] for line in generator_lines(load)] == lengths
+
+
+def test_no_more_seconds_are_named_than_counted() -> None:
+    load = {"start_ns": 100_700 * 10**6, "end_ns": 101_900 * 10**6, "lagged_seconds": [100, 101]}
+    assert [re.findall(r"\d+", line) for line in generator_lines(load)] == [["1", "0"]]

@@ -66,6 +66,7 @@ def busy_seconds_text(load: LoadInfo) -> str:
     if start_ns is not None:
         if load.end_ns:  # the load covers only a part of its first and its last second
             length_s = min(length_s, max(1, round((load.end_ns - start_ns) / 1e9)))
+            lagged = lagged[:length_s]
         named = ", ".join(f"{max(0, second - start_ns // 1_000_000_000)} s" for second in lagged[:_SECONDS_NAMED])
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
     whose = "that second" if len(lagged) == 1 else "those seconds"

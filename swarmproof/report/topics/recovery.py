@@ -101,7 +101,7 @@ def recovery_text(contents: Contents) -> str:
     if after_s and served_s > after_s and at_most(served_s) != at_most(after_s):
         # The headline and the limit have the shorter time.
         waits = "timeouts" if time.timed_out_s > after_s else "waits"
-        text += f" (requests worked again after {at_most(after_s)}; the rest is the users' own {waits})"
+        text += f" (requests worked again within {at_most(after_s)}; the rest is the users' own {waits})"
     return text + _too_rare(time)
 
 
