@@ -3,9 +3,11 @@
 import pytest
 
 from swarmproof.judge import kinds
+from swarmproof.judge.checks.load.schedules import observations_of_schedules
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
+from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.run.load_kinds import EARLY_END
 from tests.ground_truth.outages.outage_simulation import World
 
@@ -13,7 +15,7 @@ RATE, COUNTED = {"rate": "10 for 20s", "users": 5}, {"users": 5, "iterations": 2
 CAPPED = {"started": 150, "not_started": 50, "ending": "run time"}
 
 
-def judged(load, outcome, users=lambda _: 5, tolerate=(), run_time_s=60, **facts):
+def case_of(load, outcome, users=lambda _: 5, tolerate=(), run_time_s=60, **facts):
     world = World(1, 20).users("GET /", 5, lambda: 0.5)
     complete = {"asked": 200, "started": 200, "finished": 200, "ending": "complete", "done_s": 20}
     world.load |= {
@@ -26,7 +28,11 @@ def judged(load, outcome, users=lambda _: 5, tolerate=(), run_time_s=60, **facts
     case = world.case()
     by_second = {1000 + at_s: [users(at_s)] * 2 for at_s in range(21)}
     case.latency.evidence.load.add({"Buyer": {"started": 5, "users": by_second, "requests": {"GET /": [200, 0, 0, 0]}}})
-    check = next(check for check in verdict_of(case).checks if check.name == "load")
+    return case
+
+
+def judged(*args, **options):
+    check = next(check for check in verdict_of(case_of(*args, **options)).checks if check.name == "load")
     return check.verdict, [ruling.kind for ruling in check.rulings if not ruling.explained_by]
 
 
@@ -96,3 +102,15 @@ def test_a_server_that_the_limit_of_users_spared_meets_no_threshold(waited, boun
     world.load["outcomes"] = {"Buyer": {"asked": 200, "started": 200, "waited_at_limit": waited}}
     world.facts["thresholds"] = {"p50": bound}
     assert thresholds.assess(world.users("GET /", 5, lambda: 0.5).case()).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("name", "waited_s", "is_named"), [("GET /", 15, True), ("GET /", 1, False), ("GET /of-another-class", 15, False)]
+)
+def test_the_advice_on_cut_tasks_names_a_request_that_hung(name, waited_s, is_named):
+    case, recorder = case_of(RATE, {"cut_off": 3}), LatencyRecorder()
+    sent_ns = case.info.load.end_ns - waited_s * 10**9
+    recorder.cancelled(name, sent_ns, sent_ns, case.info.load.end_ns)
+    case.latency.add(recorder.take())
+    (found,) = observations_of_schedules(case)
+    assert (name in found.next_step) == is_named

@@ -21,11 +21,12 @@ from swarmproof.judge.kinds import (
     UNFINISHED_WORK,
     USER_LIMIT,
 )
-from swarmproof.judge.outages.detection import only_slows
+from swarmproof.judge.outages.detection import RELAPSE_S, only_slows
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.loads.demand import arrivals_until, last_change_s, peak_rate
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import LoadGroup
+from swarmproof.records.measurements.latency import Abandoned
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.load_kinds import EARLY_END
@@ -149,7 +150,16 @@ class _Schedule:
             longer = self._setting("stop_timeout", "...") if group.name else "raise --stop-timeout"
             is_missing = self._is_much(cut) or (group.iterations and not self._load.lost_workers)
             step = f"if the tasks are meant to take longer, {longer}, {_OR_TOLERATE}"
+            if wait := self._longest_wait():
+                step = f"see in the server's log why {wait.name} was still waiting after {wait.waited_s:.1f} s; {step}"
             yield self._observe(UNFINISHED_WORK if is_missing else CUT_TASKS, text, step)
+
+    def _longest_wait(self) -> Abandoned | None:
+        """Of the group's request names that are reported as unanswered."""
+        if not (latency := self._case.latency):
+            return None
+        waits = latency.abandoned(latency.span().end_s, self._account.requests if self._group.name else None)
+        return max((one for one in waits if one.waited_s >= RELAPSE_S), key=lambda one: one.waited_s, default=None)
 
     def _of_missing_iterations(self) -> Observation:
         outcome, run_time_s = self._outcome, self._load.run_time_s
