@@ -27,6 +27,8 @@ class ClassService:
         #: By route, the longest ordinary response time, and where its first success led.
         self.usual_ns: dict[str, int] = {}
         self.first_destinations: dict[str, str] = {}
+        #: The routes on which some user has had a history of ordinary replies.
+        self.known_routes: set[str] = set()
         self._destinations: dict[str, dict[str, None]] = defaultdict(dict)
         self.peers: dict[str, Peers] = defaultdict(Peers)
         #: When the users were told to stop; 0 until then.

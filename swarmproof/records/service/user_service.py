@@ -257,10 +257,14 @@ class UserService:
             replies.ordinary, replies.slow_ns = 0, max(replies.slow_ns, took_ns)
             self.forget_working()
             return
-        self._shared.usual_ns[route] = max(usual_ns, took_ns)
+        # Most short replies of a known route skip this method. Those that reach it often come from the end of an
+        # outage, and would make the longer waits of this and every later outage look ordinary.
+        if took_ns >= LONG_NS or route not in self._shared.known_routes:
+            self._shared.usual_ns[route] = max(usual_ns, took_ns)
         replies.ordinary += HISTORY if self.has_one_route else 1
         if replies.ordinary >= HISTORY:
             replies.slow_ns = 0
+            self._shared.known_routes.add(route)
 
     def _note_wait(self, name: str, call_ns: int, until_ns: int) -> bool:
         """Open an interruption if the request was overdue, and return whether it was."""

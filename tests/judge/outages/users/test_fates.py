@@ -386,3 +386,24 @@ def test_users_that_time_out_on_different_routes_are_all_counted(end_s):
 
     *_, users = judged(Crowd(script, users=14, end_s=end_s))
     assert (users.served_again, users.unserved) == (4, 10)
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("think_s", [1, 2])
+def test_the_short_waits_of_a_fault_do_not_make_its_long_ones_usual(think_s, seed):
+    faults = (10, 11.5), (50, 51.5)  # in between, each user has quick replies on both routes again
+    delayed = {fault: set() for fault in faults}
+
+    def script(user):
+        while True:
+            takes_s = user.crowd.rng.uniform(0.005, 0.02)
+            for fault in faults:
+                if fault[0] <= user.now_s < fault[1]:
+                    takes_s += fault[1] - user.now_s
+                    if takes_s > 1:
+                        delayed[fault].add(user.number)
+            yield from user.request(user.crowd.rng.choice((PAGE, ORDER)), takes_s=takes_s)
+            yield from user.think(think_s)
+
+    verdict, _, *users = judged(Crowd(script, seed=seed, faults=faults, end_s=70))
+    assert (verdict, [one.affected for one in users]) == (VALID, [len(delayed[fault]) for fault in faults])
