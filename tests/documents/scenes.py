@@ -17,7 +17,7 @@ class Step(NamedTuple):
     """`shown` as in the document ("" for what only prepares), `typed` instead of it; `says` is in its output.
 
     `stays`: it goes on in the background once it has said this. `quoted`: the document's output is exactly this one's
-    ("..." stands for any lines).
+    ("..." stands for any lines). Other output of the document must have the same wording (output.py).
     """
 
     shown: str
@@ -26,6 +26,8 @@ class Step(NamedTuple):
     code: int = 0
     stays: str = ""
     quoted: bool = False
+    #: The document shows the result for other inputs than those of the scene.
+    has_other_result: bool = False
 
 
 class Scene(NamedTuple):
@@ -42,6 +44,7 @@ ENVELOPE = Step("", "python -m swarmproof.servers.envelope --port 9000", stays="
 TICKER = Step("", "python -m tests.documents.ticker_server 9000", stays="ticker listening")
 FILES = Step("", "python -u -m http.server 8080 --bind 127.0.0.1", stays="Serving HTTP")
 SHOP = Step("", "python server.py", stays="Running on")
+REDIS = Step("", "redis-server --port 6379 --save ''", stays="Ready to accept connections")
 SEATS_NODE = (
     "mkdir n{0} && python examples/seats/node.py 900{0} n{0} 127.0.0.1:910{0} "
     "127.0.0.1:9101,127.0.0.1:9102,127.0.0.1:9103"
@@ -56,8 +59,7 @@ SCENES = {
         (
             Step(
                 "swarmproof run shout.toml",
-                "swarmproof run shout.toml -t 3s",
-                ("verdict INVALID", "payload mismatch", "is not the answer to"),
+                says=("verdict INVALID", "payload mismatch", "is not the answer to"),
                 code=1,
             ),
             Step("head -n 1 runs/latest/violations/*.jsonl", says=('"kind": "payload mismatch"',)),
@@ -67,7 +69,7 @@ SCENES = {
             Step(
                 'swarmproof run shout.toml -u 50 --fault "kill shout @3s restart 500ms"',
                 'swarmproof run shout.toml -u 50 -t 7s --fault "kill shout @2s restart 200ms"',
-                ("shout was killed by SIGKILL", "shout is back", "1 of 1 faults took effect"),
+                ("shout was killed by SIGKILL", "shout is back"),
             ),
         ),
     ),
@@ -104,7 +106,7 @@ SCENES = {
     ),
     "a cluster of one's own": Scene(
         "docs/guides/own-cluster.md",
-        (Step("swarmproof run plan.toml", says=("1 of 1 faults took effect", "verdict VALID")),),
+        (Step("swarmproof run plan.toml", says=("was killed by SIGKILL", "verdict VALID")),),
         needs=("etcd",),
     ),
     "http": Scene(
@@ -124,12 +126,12 @@ SCENES = {
     ),
     "json-rpc": Scene(
         "docs/guides/custom-protocols.md",
-        (Step("swarmproof run seats.toml", "swarmproof run seats.toml -t 7s", ("writes are missing",), code=1),),
+        (Step("swarmproof run seats.toml", says=("writes were lost",), code=1),),
     ),
     "failover": Scene(
         "docs/guides/failover.md",
         (
-            Step("swarmproof run guests.toml", says=("1 of 1 faults took effect", "verdict VALID")),
+            Step("swarmproof run guests.toml", says=("was killed by SIGKILL", "verdict VALID")),
             *(Step("", SEATS_NODE.format(number), stays="listening") for number in (1, 2, 3)),
             Step(
                 "swarmproof run guests.py --host ws://n1:9000,n2:9000,n3:9000 -u 9 -t 30s",
@@ -167,8 +169,7 @@ SCENES = {
             Step("python -m grpc_tools.protoc -I. --python_out=. --grpc_python_out=. greeter.proto"),
             Step(
                 "swarmproof run greeter.py --host grpc://127.0.0.1:50051 -u 5 -t 10s",
-                "swarmproof run greeter.py --host grpc://127.0.0.1:50051 -u 5 -t 2s",
-                ("grpc /Greeter/Hello", "verdict VALID"),
+                says=("grpc /Greeter/Hello", "verdict VALID"),
             ),
         ),
     ),
@@ -206,7 +207,7 @@ SCENES = {
     "a store of one's own": Scene(
         "docs/guides/stores.md",
         (
-            Step("", "redis-server --port 6379 --save ''", stays="Ready to accept connections"),
+            REDIS,
             Step(
                 "swarmproof run orders.py --host tcp://127.0.0.1:6379 -u 20 -t 30s",
                 "swarmproof run orders.py --host tcp://127.0.0.1:6379 -u 5 -t 2s",
@@ -216,12 +217,18 @@ SCENES = {
             Step(
                 'swarmproof run store --host postgres://app:secret@n1,n2,n3/orders --claims "no lost writes"',
                 'swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s --claims "no lost writes"',
-                ("no acknowledged write is lost, as claimed",),
+                ("(claim: no lost writes)",),
             ),
+        ),
+        needs=("redis-server",),
+    ),
+    "existing clusters": Scene(
+        "docs/guides/existing-clusters.md",
+        (
+            REDIS,
             Step(
                 'swarmproof run store --host redis://127.0.0.1:6379 --rate 100 -t 10s --claims "no lost writes"',
-                'swarmproof run store --host redis://127.0.0.1:6379 --rate 100 -t 2s --claims "no lost writes"',
-                ("cleanup: removed", "verdict VALID"),
+                says=("cleanup: removed", "verdict VALID"),
             ),
         ),
         needs=("redis-server",),
@@ -260,17 +267,18 @@ SCENES = {
     ),
     "verdicts": Scene(
         "docs/reference/verdicts.md",
-        (Step("swarmproof check lost-write.jsonl", says=("durability      invalid",), code=1),),
+        (Step("swarmproof check lost-write.jsonl", says=("an acknowledged write was lost",), code=1),),
     ),
     "history": Scene(
         "docs/reference/history.md",
         (
             Step("", "swarmproof run raft-failover -t 2s -u 4", ("verdict THRESHOLD MISSED",), code=4),
-            Step("swarmproof check runs/latest --claims sequential", says=("sequential      valid",), code=4),
+            Step("swarmproof check runs/latest --claims sequential", says=("result for 'sequential'",), code=4),
+            Step("", "swarmproof check runs/latest --claims sequential --details", ("sequential      valid",), code=4),
             Step("swarmproof export runs/latest -o history.jsonl", says=("operations in history.jsonl",)),
             Step("swarmproof check history.jsonl", says=("verdict THRESHOLD MISSED",), code=4),
             Step("", "python judge_again.py", ("valid 4", "valid linearizable", "invalid EDN of Jepsen")),
-            Step("swarmproof check register.edn", says=("linearizability invalid",), code=1),
+            Step("swarmproof check register.edn", says=("is not linearizable",), code=1),
         ),
     ),
     "transactions": Scene(
@@ -279,8 +287,7 @@ SCENES = {
             Step("python -m swarmproof.servers.structures --port 9600", stays="listening"),
             Step(
                 "swarmproof run store --host structures://127.0.0.1:9600 -o workload=list-append -t 10s",
-                "swarmproof run store --host structures://127.0.0.1:9600 -o workload=list-append -t 2s -u 4",
-                ("verdict VALID", "serializable:", "acknowledged appends all found"),
+                says=("verdict VALID", "serializable:", "acknowledged appends"),
             ),
             Step("swarmproof check duty.jsonl", says=("G2-item",), code=1),
             Step('swarmproof check duty.jsonl --claims "snapshot isolation"'),
@@ -407,7 +414,7 @@ SCENES = {
             Step(
                 "swarmproof run failover.toml",
                 "sed -i 's/10s/2s/; s/5s/200ms/' failover.toml && swarmproof run failover.toml -t 6s --rate 300",
-                ("kv append", "verdict VALID", "1 of 1 faults took effect"),
+                ("kv append", "verdict VALID", "was killed by SIGKILL"),
             ),
         ),
     ),
@@ -453,7 +460,7 @@ SCENES["workflows"] = Scene(
             'swarmproof run plan.toml --private-logs --out after --markdown "$GITHUB_STEP_SUMMARY"',
             "grep -c 'operation . count' summary.md",
         ),
-        Step(f"{COMPARE} --markdown summary.md", says=("10 s or more of load",), code=2),
+        Step(f"{COMPARE} --markdown summary.md", says=("10 s or more of load",), code=2, has_other_result=True),
         Step(
             f'{COMPARE} --markdown "$GITHUB_STEP_SUMMARY"',
             f'export GITHUB_STEP_SUMMARY=job.md; {COMPARE} --markdown "$GITHUB_STEP_SUMMARY"; cat job.md',
@@ -482,14 +489,11 @@ SCENES["locustfiles"] = Scene(
     (
         Step("", "cp tests/documents/shop.py ."),
         Step('swarmproof new plan locustfile.py --command "python3 shop.py 8080"'),
-        Step("", """sed -i 's/^warm_up.*/run_time = "5s"/; /^spawn_rate/d; s/"2s"$/"200ms"/' plan.toml"""),
-        Step("", """sed -i 's/^at = .*/at = "2s"/' plan.toml"""),
-        Step("swarmproof run plan.toml", says=("GET /item", "1 of 1 faults took effect", "verdict VALID")),
+        Step("swarmproof run plan.toml", says=("GET /item", "was killed by SIGKILL", "verdict VALID")),
         Step("", """python -c 'print("up", flush=True); import shop' 8080""", stays="up"),
         Step(
             "swarmproof run locustfile.py -u 20 -t 30s --host http://127.0.0.1:8080",
-            "swarmproof run locustfile.py -u 20 -t 2s --host http://127.0.0.1:8080",
-            ("GET /cart", "verdict VALID"),
+            says=("GET /cart", "verdict VALID"),
         ),
     ),
 )

@@ -14,8 +14,10 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.details import DETAILS_VARIABLE
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.documents.commands import Shown, all_commands, files_of, stray_commands
+from tests.documents.output import OMISSION, first_missing
 from tests.documents.scenes import ELSEWHERE, PORTS, SCENES, Scene, Step
 from tests.support.components import require
 from tests.support.leftovers import MARK, await_nothing_left
@@ -98,7 +100,8 @@ class Folder:
         return re.sub(rf"(?<![\w.])({numbers})(?![\w.])", lambda match: self._ports[match[1]], text)
 
     def _environment(self) -> dict[str, str]:
-        environment = {name: value for name, value in os.environ.items() if name != "SWARMPROOF_ZOO"}
+        only_for_tests = ("SWARMPROOF_ZOO", DETAILS_VARIABLE)
+        environment = {name: value for name, value in os.environ.items() if name not in only_for_tests}
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         return {**environment, "PATH": path, MARK: self.mark}
 
@@ -107,12 +110,18 @@ def perform(name: str, path: Path) -> None:
     """All steps of a scene, in a folder of its own."""
     path.mkdir()
     folder = Folder(path, SCENES[name])
+    on_page = (shown for shown in SHOWN if shown.where.startswith(f"{SCENES[name].document}:"))
+    outputs = {shown.command: shown for shown in on_page if shown.output}
     try:
         for step in SCENES[name].steps:
             said = folder.run(step)
             if step.quoted:
                 (quoted, *_) = [shown for shown in SHOWN if shown.command == step.shown and shown.output]
                 assert_quoted(quoted, said)
+            # Only the first time: a repetition follows a fix.
+            elif (shown := outputs.pop(step.shown, None)) and not step.has_other_result:
+                missing = first_missing("\n".join(shown.output), said)
+                assert missing is None, f"{shown.where} shows\n{missing}\nbut it says\n{said}"
     finally:
         folder.close()
 
@@ -149,7 +158,7 @@ def assert_quoted(shown: Shown, said: str) -> None:
     lines = iter(said.rstrip("\n").splitlines())
     anything = "swarmproof integration-test" in shown.command  # the document shows its last line
     for wanted in [line for line in shown.output if line.strip()]:
-        if wanted == "...":
+        if wanted == OMISSION:
             anything = True
             continue
         got = next(lines, None)

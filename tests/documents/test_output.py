@@ -1,0 +1,49 @@
+"""The pages show whole lines of output, and their comparison with a run notices other words."""
+
+import pytest
+
+from tests.documents.commands import all_blocks
+from tests.documents.output import OMISSION, first_missing
+from tests.support.console import LABELS
+
+SHOWN = """...
+verdict INVALID   seats: 138 of 846 acknowledged writes were lost when app was killed
+recovery  10 of 10 users were affected; all were served again after 2.3 s
+test      sound; 10 users ran 891 tasks (2 failed), 1 task cut off
+next      sync each write
+"""
+PRINTED = """running seats.toml
+verdict INVALID   seats: 17 of 1 204 acknowledged writes were lost when app was killed
+recovery  9 of 10 users were affected;
+          all were served again after 900 ms
+test      sound; 10 users ran 1 311 tasks
+next      sync each write
+"""
+
+
+def test_figures_and_line_breaks_may_differ() -> None:
+    assert first_missing(SHOWN, PRINTED) is None
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "label"),
+    [
+        ("INVALID", "VALID", "verdict"),
+        ("lost", "duplicated", "verdict"),
+        ("all were", "3 were", "recovery"),
+        ("sound", "not sound", "test"),
+        ("tasks", "tasks, 3 users gave up", "test"),
+        ("sync each write", "nothing to fix", "next"),
+    ],
+)
+def test_other_words_are_noticed(old: str, new: str, label: str) -> None:
+    assert first_missing(SHOWN, PRINTED.replace(old, new)).startswith(label)
+
+
+def test_another_order_is_noticed() -> None:
+    assert first_missing("verdict VALID\nlimits none set", "limits none set\nverdict VALID")
+
+
+def test_no_line_of_a_result_is_abridged() -> None:
+    lines = (line for block in all_blocks() for line in block.text.splitlines())
+    assert [line for line in lines if line.partition(" ")[0] in LABELS and OMISSION in line] == []
