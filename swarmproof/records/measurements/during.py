@@ -72,13 +72,22 @@ def joined(seconds: Iterable[int]) -> list[tuple[int, int]]:
 
 
 def times_during(
-    ended_in: Callable[[int, int], Histogram], periods: Sequence[Period], first: int, stop: int
+    ended_in: Callable[[int, int], Histogram],
+    periods: Sequence[Period],
+    first: int,
+    stop: int,
+    *,
+    whole: Histogram | None = None,
 ) -> TimesDuring:
-    """Return the times during these faults. `ended_in(first, stop)` gives those of the requests that ended then."""
+    """Return the times during these faults. `ended_in(first, stop)` gives those of the requests that ended then.
+
+    `whole` is the result of that call, if the caller has it already.
+    """
+    whole = ended_in(first, stop) if whole is None else whole
     touched, filled = touched_seconds(periods, first, stop), filled_seconds(periods, first, stop)
     possible = [ended_in(*stretch) for stretch in joined(touched)]
     certain = [ended_in(*stretch) for stretch in joined(filled)]
-    for at_s, since_ns in _since_heal_ns(periods, ended_in(first, stop).max_us // US_PER_S, first, stop).items():
+    for at_s, since_ns in _since_heal_ns(periods, whole.max_us // US_PER_S, first, stop).items():
         in_flight = ended_in(at_s, at_s + 1).above(since_ns / 1000)
         if at_s not in touched:
             possible.append(in_flight)

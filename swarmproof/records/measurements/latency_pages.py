@@ -152,7 +152,10 @@ class Pages:
             if seconds:
                 found = [self._read(name, number) for name, pages in interruptible(chosen) if number in pages]
                 for second in interruptible(seconds):
-                    if rows := [row for page in found for row in page.get(second, ())]:
+                    rows: list[Row] = []
+                    for page in found:  # quicker than a comprehension
+                        rows += page.get(second, ())
+                    if rows:
                         yield second, rows
 
     def _filled(self, operations: Sequence[str]) -> list[tuple[str, dict[int, int]]]:

@@ -181,15 +181,15 @@ def percentile_curves(contents: Contents) -> dict[str, dict[str, dict[str, list[
     phases = phases_of(contents)
     curves: dict[str, dict[str, dict[str, list[float]]]] = {}
     for name in tracked("charting percentiles", charted_names(store)):
-        found = {}
+        found, whole = {}, store.waited(name)
         for phase, stretches in phases.items():
             ended_in = partial(store.waited, name)
             histogram: Histogram | TimesDuring
             if phase == _WHOLE_RUN:
-                histogram = store.waited(name)
+                histogram = whole
             elif phase == f"{DURING} faults":
                 first, stop = phases[_WHOLE_RUN][0]
-                histogram = times_during(ended_in, periods_of(contents.faults, stop), first, stop)
+                histogram = times_during(ended_in, periods_of(contents.faults, stop), first, stop, whole=whole)
             else:
                 histogram = merge([ended_in(*stretch) for stretch in stretches])
             if supports(histogram.total, 50):
