@@ -53,6 +53,7 @@ from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDire
 from swarmproof.records.storage.damage import cross_check, needs_cross_check, open_salvaged
 from swarmproof.records.storage.file_list import record_files
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun, salvaging
 from swarmproof.records.workloads import is_declared
 
@@ -137,7 +138,14 @@ class Case:
         self.workload_checks: dict[str, list[Assessment]] = {}
 
     @classmethod
-    def of_run(cls, run: RunDirectory, limits: Limits | None = None, claim: AnyClaim | None = None) -> "Case":
+    def of_run(
+        cls,
+        run: RunDirectory,
+        limits: Limits | None = None,
+        claim: AnyClaim | None = None,
+        *,
+        loader: LatencyLoader | None = None,
+    ) -> "Case":
         """Read a run directory, as far as its files are whole. Errors: HistoryError, RunDirectoryError."""
         check_run_formats(run)
         run, info = open_salvaged(run)
@@ -147,7 +155,7 @@ class Case:
         counts, examples = read_violations(run)
         errors_ns = clock_errors_ns(run)
         events = run_events(run, errors_ns)
-        latency = LatencyStore.load(run)
+        latency = (loader or LatencyLoader()).load(run)
         read_breakers(run).complete(latency)
         case = cls(
             read_in_parts(user_operations(run), widen_ns=errors_ns, sessions=of_keys != LINEARIZABLE),

@@ -17,7 +17,8 @@ def holding_classes(latency: LatencyStore) -> dict[str, ClassAccount]:
 
 def succeeded_only_at_start(account: ClassAccount, name: str) -> bool:
     """Whether `on_start` sends this request, and accounts for all its successes, as it does for a login."""
-    return name in account.start_requests and account.requests[name][OK] <= (account.visits or account.started)
+    succeeded = account.requests[name][OK] if name in account.requests else 0
+    return name in account.start_requests and succeeded <= (account.visits or account.started)
 
 
 def _is_holding(latency: LatencyStore, account: ClassAccount) -> bool:

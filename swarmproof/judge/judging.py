@@ -49,6 +49,7 @@ from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.damage import open_salvaged
+from swarmproof.records.storage.latency_loader import LatencyLoader
 
 logger = logging.getLogger(__name__)
 
@@ -93,17 +94,25 @@ def judge(
     Missing or damaged records rule out "valid"; the check `records` names them. Raises RunDirectoryError if there is no
     such run, HistoryError if its history cannot be checked at all, and OSError if the result cannot be written.
     """
-    started = time.monotonic()
     run = run if isinstance(run, RunDirectory) else RunDirectory.open(run)
-    verdict = verdict_of(Case.of_run(run, limits, claims))
-    replaced = replaced_claims(run, verdict) if claims else []
-    verdict.omissions[:0] = [f"the run's claim {claim!r}: it was replaced by {claims!r}" for claim in replaced]
-    verdict.judged_in_s = time.monotonic() - started
+    verdict = judge_run(run, LatencyLoader(), limits=limits, claims=claims)
     is_checkable = not why_uncheckable(claims, [checked.workload for checked in verdict.claimed])
     if write and limits is None and is_checkable:
         write_verdict(run, verdict)
-        if replaced:
+        if claims and replaced_claims(run, verdict):
             logger.warning("%s now has the result for %r; write=False prevents that", run.file(VERDICT_JSON), claims)
+    return verdict
+
+
+def judge_run(
+    run: RunDirectory, loader: LatencyLoader, *, limits: Limits | None = None, claims: AnyClaim | None = None
+) -> Verdict:
+    """As `judge` without `write`, for a caller that needs the latencies too."""
+    started = time.monotonic()
+    verdict = verdict_of(Case.of_run(run, limits, claims, loader=loader))
+    replaced = replaced_claims(run, verdict) if claims else []
+    verdict.omissions[:0] = [f"the run's claim {claim!r}: it was replaced by {claims!r}" for claim in replaced]
+    verdict.judged_in_s = time.monotonic() - started
     return verdict
 
 

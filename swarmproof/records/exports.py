@@ -5,6 +5,7 @@ from swarmproof.records.measurements.hlog import write_hlog
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
+from swarmproof.records.storage.latency_loader import LatencyLoader
 
 
 def write_tables(run: RunDirectory, store: LatencyStore) -> None:
@@ -18,9 +19,9 @@ def write_tables(run: RunDirectory, store: LatencyStore) -> None:
             unfinished.unlink(missing_ok=True)
 
 
-def write_exports(run: RunDirectory) -> None:
+def write_exports(run: RunDirectory, *, loader: LatencyLoader | None = None) -> None:
     """Write all exports from the run's records. Raises RunDirectoryError or OSError."""
-    store = LatencyStore.load(run)
+    store = (loader or LatencyLoader()).load(run)
     write_tables(run, store)
     write_hlog(store, run.file(LATENCY_HLOG), read_run_info(run).load.start_time or 0.0)
 

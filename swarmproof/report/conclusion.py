@@ -12,9 +12,9 @@ from pathlib import Path
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.redaction import redact_data
-from swarmproof.judge import Verdict, judge
+from swarmproof.judge import Verdict
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.judging import write_verdict
+from swarmproof.judge.judging import judge_run, write_verdict
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.run_info import RunInfo, Spread, update_run_info
@@ -28,6 +28,7 @@ from swarmproof.records.run_directory import (
     write_atomically,
 )
 from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
@@ -53,22 +54,28 @@ class Conclusion:
 
 
 def conclude(
-    run: RunDirectory, printer: Printer, *, problems: Sequence[str] = (), markdown: Path | None = None
+    run: RunDirectory,
+    printer: Printer,
+    *,
+    problems: Sequence[str] = (),
+    markdown: Path | None = None,
+    loader: LatencyLoader | None = None,
 ) -> Conclusion:
     """Check a run whose final reads are done, write its reports and print the result.
 
     `problems` are harness errors that run.json may lack. A record that cannot be read or a file that cannot be written
     is one more harness error, and is not raised. `markdown` is the file of `--markdown`.
     """
-    problems = list(problems)
+    problems, loader = list(problems), loader or LatencyLoader()
     with progress_bar([run.path], printer):
         with _noting_errors(problems, f"{OUTAGES_CSV} into {run.path}"):
             salvaged = SalvagedRun(run.path)  # the check reports any damage
-            recovery = {column: Spread.from_json(spread) for column, spread in write_outages(salvaged).items()}
+            spreads = write_outages(salvaged, loader=loader)
+            recovery = {column: Spread.from_json(spread) for column, spread in spreads.items()}
             update_run_info(run, RunInfo(recovery=recovery))
         with _noting_errors(problems, f"{RECORDS_JSON} into {run.path}"):
             write_file_list(run)
-        conclusion = judge_and_publish(run, printer, problems, markdown)
+        conclusion = judge_and_publish(run, printer, problems, markdown, loader=loader)
     limits = conclusion.contents.stored.check(thresholds.NAME).to_json()
     with contextlib.suppress(OSError, RunDirectoryError):  # these only repeat verdict.json
         update_run_info(run, RunInfo(exit=conclusion.exit_code, threshold_results=limits))
@@ -76,17 +83,23 @@ def conclude(
 
 
 def judge_and_publish(
-    run: RunDirectory, printer: Printer, problems: Sequence[str], markdown: Path | None = None
+    run: RunDirectory,
+    printer: Printer,
+    problems: Sequence[str],
+    markdown: Path | None = None,
+    *,
+    loader: LatencyLoader | None = None,
 ) -> Conclusion:
     """The part of `conclude` that follows the measurement of the outages."""
     problems, verdict = list(dict.fromkeys(problems)), None
+    loader = loader or LatencyLoader()
     try:
-        verdict = judge(run, write=False)
+        verdict = judge_run(run, loader)
     except (HistoryError, RunDirectoryError) as error:
         problems.append(f"cannot check this run: {error}")
     unstored = _store(run, verdict, problems)
     problems += unstored
-    contents = read_contents(run)
+    contents = read_contents(run, loader=loader)
     contents.problems = problems
     if verdict is None or unstored:
         contents.verdict = redact_data(verdict.to_json()) if verdict else {}

@@ -39,6 +39,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.damage import needs_cross_check, open_salvaged
 from swarmproof.records.storage.formats import check_run_formats
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.changes.table import ChangeTable, change_table
 from swarmproof.report.json_values import mapping
@@ -202,7 +203,9 @@ class Contents:
         return [check.to_json() for check in self.stored.checks]
 
 
-def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents:
+def read_contents(
+    run: RunDirectory, verdict: Verdict | None = None, *, loader: LatencyLoader | None = None
+) -> Contents:
     """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format.
 
     `verdict` takes the place of the stored one.
@@ -221,7 +224,8 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
 
     contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
     _end_exited_instances(contents)
-    contents.latency = _read(contents, "latencies", lambda: LatencyStore.load(run), LatencyStore())
+    loader = loader or LatencyLoader()
+    contents.latency = _read(contents, "latencies", lambda: loader.load(run), LatencyStore())
     earlier, failed = len(contents.notes), contents.latency.outcomes()[FAILED]
     _leave_out_warm_up(contents)
     if not contents.latency.operations():
@@ -238,7 +242,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     contents.breakers = _read(contents, "circuit breakers", lambda: read_breakers(run), Breakers())
     contents.breakers.complete(contents.with_warm_up or contents.latency)
     if contents.verdict and verdict is None:
-        _renew_verdict(contents, run, info)
+        _renew_verdict(contents, run, info, loader)
     contents.warnings = [note for note in contents.notes if note not in routine]
     contents.notes += [text for name, text in contents.damage.items() if name != RUN_JSON]  # that has its note
     contents.notes += map(contents.problem_note, contents.info.harness_problems)
@@ -252,7 +256,7 @@ def read_contents(run: RunDirectory, verdict: Verdict | None = None) -> Contents
     return contents
 
 
-def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo) -> None:
+def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo, loader: LatencyLoader) -> None:
     """Check the run again, without storing the result, if its records have damage that verdict.json does not know."""
     known = contents.stored.check("records").facts.damaged_files
     if contents.damage.items() <= known.items() and not needs_cross_check(run, info):
@@ -261,7 +265,7 @@ def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo) -> None:
     from swarmproof.judge.judging import verdict_of
 
     try:
-        case = Case.of_run(run)
+        case = Case.of_run(run, loader=loader)
         contents.damage |= case.damage
         case.damage |= contents.damage
         if contents.damage.items() <= known.items():

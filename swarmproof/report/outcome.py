@@ -7,11 +7,11 @@ from pathlib import Path
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.portable.text import write_utf8
-from swarmproof.judge import Verdict, judge
+from swarmproof.judge import Verdict
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.judge.judging import replaced_claims, write_verdict
+from swarmproof.judge.judging import judge_run, replaced_claims, write_verdict
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     REPORT_HTML,
@@ -20,6 +20,7 @@ from swarmproof.records.run_directory import (
     RunDirectoryError,
 )
 from swarmproof.records.storage.formats import check_run_formats
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
@@ -59,12 +60,12 @@ def write_reports(run: RunDirectory, contents: Contents | None = None) -> None:
     write_html(run, contents)
 
 
-def _replace_verdict(run: RunDirectory, verdict: Verdict) -> None:
+def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader) -> None:
     """Write verdict.json. If that changes the result, the run's reports are rebuilt, so that they cannot disagree."""
     before = _stored_outcome(run)
     write_verdict(run, verdict)
     if _stored_outcome(run) != before and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
-        write_reports(run)
+        write_reports(run, read_contents(run, loader=loader))
 
 
 def _stored_outcome(run: RunDirectory) -> object:
@@ -97,8 +98,8 @@ def check_path(
             raise RunDirectoryError(
                 f"{path} is a directory; only a history file can be checked with {' and '.join(given)}"
             )
-        run = RunDirectory.open(path)
-        verdict = judge(run, write=False, claims=claims)
+        run, loader = RunDirectory.open(path), LatencyLoader()
+        verdict = judge_run(run, loader, claims=claims)
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
         if store and claims and replaced_claims(run, verdict):
@@ -110,7 +111,7 @@ def check_path(
                     "are unchanged; a check without --claims restores it, and --no-store only prints the result"
                 ]
         elif store:
-            warnings = written_or_why(run, lambda: _replace_verdict(run, verdict), VERDICT_JSON)
+            warnings = written_or_why(run, lambda: _replace_verdict(run, verdict, loader), VERDICT_JSON)
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
@@ -118,7 +119,7 @@ def check_path(
     if as_json:
         print(json.dumps(verdict.to_json(), indent=1))
     else:
-        contents = read_contents(run, verdict) if path.is_dir() else _of_history(verdict)
+        contents = read_contents(run, verdict, loader=loader) if path.is_dir() else _of_history(verdict)
         _show(verdict, contents, printer, with_report=path.is_dir() and not claims)
     for sentence in warnings:
         printer.warn(sentence)

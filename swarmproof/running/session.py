@@ -30,6 +30,7 @@ from swarmproof.records.run.traffic import TRAFFIC_JSON
 from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.step_progress import publishing
 from swarmproof.records.storage.file_list import RECORDS_JSON
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.report.contents import Contents
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
@@ -110,6 +111,7 @@ class Session:
         self._problems: list[str] = []
         self._interrupted = self._is_exported = False
         self.contents = Contents(run)
+        self._latency_loader = LatencyLoader()
 
     def load(self) -> None:
         """Run the load to its end, with the faults on schedule. Locust then waits for the final reads."""
@@ -276,7 +278,13 @@ class Session:
         from swarmproof.report.conclusion import conclude  # see `preload_conclusion`
 
         with publishing(self._run):
-            conclusion = conclude(self._run, self._printer, problems=self._problems, markdown=self._request.markdown)
+            conclusion = conclude(
+                self._run,
+                self._printer,
+                problems=self._problems,
+                markdown=self._request.markdown,
+                loader=self._latency_loader,
+            )
         self.contents = conclusion.contents
         return conclusion.exit_code
 
@@ -291,7 +299,7 @@ class Session:
                 progress_bar([self._run.path] if has_bar else [], printer),
                 publishing(self._run, printer.err.print if has_lines else None),
             ):
-                write_exports(self._run)
+                write_exports(self._run, loader=self._latency_loader)
         except (RunDirectoryError, OSError) as error:
             printer.warn(missing_exports_warning(self._run, str(error)))
         self._is_exported = True

@@ -32,6 +32,7 @@ from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.run_info import RunInfo, Spread, read_run_info
 from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory, RunDirectoryError
+from swarmproof.records.storage.latency_loader import LatencyLoader
 
 COLUMNS = (
     "id",
@@ -68,7 +69,7 @@ SUMMED_UP = tuple(WORDS)
 _FROM_THE_RECORD = ("new_leader_s", "first_ack_s", "outage_s", "outage_at_least_s", "recovery_at_least_s")
 
 
-def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
+def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> dict[str, dict[str, float]]:
     """Write outages.csv, and add the users' recovery times to faults.jsonl. A second call writes the same figures.
 
     Return {"first_ack_s": {"min", "median", "max", "count"}, ...}, or {} if no fault took effect.
@@ -77,7 +78,7 @@ def write_outages(run: RunDirectory) -> dict[str, dict[str, float]]:
     faults = [fault for fault in read_faults(run) if fault.took_effect]
     if not faults:
         return {}
-    history, facts, latency = UserHistory.read(run), _facts_of(run), LatencyStore.load(run)
+    history, facts, latency = UserHistory.read(run), _facts_of(run), (loader or LatencyLoader()).load(run)
     impacts = Outages(Requests(latency, RunInfo.from_json(facts)), faults, history).impacts
     clients = Clients(facts, latency.operations())
     direct = [_for_clients(impact, clients) for impact in impacts]

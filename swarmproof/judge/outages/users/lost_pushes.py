@@ -40,7 +40,8 @@ def lost_pushes(requests: Requests) -> Iterator[LostPushes]:
             if row.is_waiting and row.last_s - row.first_s - evidence.stalls.delay_s(row.first_s, row.last_s) > least_s
         ]
         if users := sum(row.users for row in lost):
-            accounts = (evidence.load.classes[name] for name in {row.class_name for row in lost})
+            classes = {row.class_name for row in lost}
+            accounts = (account for name, account in evidence.load.classes.items() if name in classes)
             present = sum(max(account.running.values(), default=0) for account in accounts)
             period = min(row.first_s for row in lost), max(row.end_s for row in lost)
             yield LostPushes(lost[0].name, users, max(present, users), *period)
