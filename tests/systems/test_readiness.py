@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from swarmproof.systems.command.readiness import HttpReady
+from swarmproof.systems.command.readiness import AnswerProbe, HttpReady, parse_ready
 
 
 @pytest.mark.parametrize(
@@ -37,3 +37,16 @@ def test_a_failed_probe_keeps_what_it_got(response, outcome):
             failure = answer.result(30)
     assert not failure
     assert outcome in failure.outcome + failure.reply
+
+
+@pytest.mark.parametrize("status", [200, 303, 401, 404, 501])
+def test_a_server_that_listens_early_is_ready_with_its_first_response(status):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        probe = AnswerProbe(*parse_ready(f"http:{listener.getsockname()[1]}", 0))
+        assert not probe()
+        listener.accept()[0].close()
+        assert not any(probe() for _ in range(3))
+        with listener.accept()[0] as peer:
+            peer.recv(4_096)
+            peer.sendall(b"HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n" % status)
+            assert (probe(), peer.recv(1)) == (True, b"")

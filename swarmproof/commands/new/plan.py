@@ -117,7 +117,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
     server = _find_server(locustfile, command, host)
     target = _TARGET.format(
         command=toml_text(command or "python3 server.py"),
-        ready=f"tcp:{server.port}" if server.port else "tcp",
+        ready=_ready(server, locustfile),
         probed=server.port or "{port}",
         port=server.port or DEFAULT_PORT,
         given_port="" if server.port and "{port}" in (command or "") else "# ",
@@ -132,6 +132,15 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         fault=_FAULT if command else _commented(_FAULT),
         limits=LIMITS[bool(command)],
     )
+
+
+def _ready(server: _Server, locustfile: Path) -> str:
+    """The server may not speak HTTP if it is behind a proxy, or if the script has a client of its own."""
+    form = HostForm.parse((server.host or "").replace(_FREE_PORT, str(DEFAULT_PORT)))
+    is_direct = form and form.scheme == "http" and _port_of(form, None) == (server.port or DEFAULT_PORT)
+    if is_direct and "http" in schemes_in(locustfile):
+        return f"http:{server.port or '{port}'}"
+    return f"tcp:{server.port}" if server.port else "tcp"
 
 
 def _find_server(locustfile: Path, command: str | None, given: str | None) -> _Server:

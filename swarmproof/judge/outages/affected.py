@@ -98,7 +98,7 @@ class Clients:
     def _listening_at(self, addresses: str) -> Iterator[TargetInfo]:
         for target in self._targets:
             probes = (str(table.ready) for table in self._tables if (table.name or table.kind) == target.name)
-            probed = (probe for probe in probes if probe.startswith("tcp:"))  # `log:80` is no address
+            probed = (probe for probe in probes if re.match(r"tcp:|http:\d", probe))  # `log:80` is no address
             if _ports(",".join([target.address, *target.published, *probed])) & _ports(addresses):
                 yield target
 

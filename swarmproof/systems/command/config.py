@@ -32,7 +32,8 @@ class CommandTable(DataTable):
     command: str | list[str]
     """The program with its arguments. `{port}`, `{data}` and references such as `{NAME.url}` are replaced."""
     ready: str = "tcp"
-    """`"tcp"`, `"tcp:HOST:PORT"`, `"http://HOST:PORT/PATH"`, `"log:REGEX"`, or `"running"` (default without a port)."""
+    """`"tcp"`, `"tcp:HOST:PORT"`, `"http:PORT"` (any response), `"http://HOST:PORT/PATH"` (a status below 400),
+    `"log:REGEX"`, or `"running"` (default without a port)."""
     port: Port | None = None
     """The port that `{port}` stands for; a free one by default."""
     host: str | None = None

@@ -1,12 +1,20 @@
 """One process of a command."""
 
 import time
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 
 from swarmproof.systems.command.binding import loopback_only_ports
-from swarmproof.systems.command.readiness import HttpReady, LogReady, Ready, RunningReady, TcpReady
+from swarmproof.systems.command.readiness import (
+    AnswerProbe,
+    AnswerReady,
+    HttpReady,
+    LogReady,
+    Ready,
+    RunningReady,
+    TcpReady,
+)
 from swarmproof.targets.base import LOOPBACK, Context, Member
 from swarmproof.targets.disks import check_disk
 from swarmproof.targets.runtime.errors import TargetNotStarted
@@ -86,13 +94,17 @@ class CommandMember(Member):
         elif isinstance(self._ready, HttpReady):
             asked = f"http://{self._ready.host}:{self._ready.port}{self._ready.path}"
             self.process.wait_until(self._is_ready, within_s, f"answer GET {asked} with a status below 400")
+        elif isinstance(self._ready, AnswerReady):
+            with closing(AnswerProbe(*self._ready)) as probe:
+                what = f"answer an HTTP request on port {self._ready.port}"
+                self.process.wait_until(lambda: self._is_reachable() and self._probe(probe), within_s, what)
         else:
             self.process.wait_until(self._is_ready, within_s, f"accept connections on port {self._ready.port}")
         if self._hub is not None:
             self.process.wait_until(self._is_reachable, 2 * _BOUND_WITHIN_S, "listen on {host}")
 
     def _is_ready(self) -> bool | FailedProbe:
-        return self._is_reachable() and self._probe()
+        return self._is_reachable() and self._probe(self._passes_probe)
 
     def _is_reachable(self) -> bool:
         """Errors: TargetNotStarted if it keeps listening only on the loopback interface of its namespace."""
@@ -110,14 +122,14 @@ class CommandMember(Member):
         )
 
     def answers(self) -> bool:
-        return bool(self._probe())
+        return bool(self._probe(self._passes_probe))
 
-    def _probe(self) -> bool | FailedProbe:
+    def _probe(self, probe: Callable[[], bool | FailedProbe]) -> bool | FailedProbe:
         if self._hub is None or self._probed is None:
-            return self._passes_probe()
+            return probe()
         # Faults do not affect PROBES. A probe of 127.0.0.1 means the program's own loopback interface.
         with suppress(OSError), self._hub.inside(self._hub.PROBES if self._probed[0] == self.host else self.name):
-            return self._passes_probe()
+            return probe()
         return False
 
     def _passes_probe(self) -> bool | FailedProbe:

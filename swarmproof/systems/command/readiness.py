@@ -1,6 +1,7 @@
 """The forms of a command's `ready` key."""
 
 import re
+import selectors
 import socket
 import time
 from contextlib import closing, suppress
@@ -16,7 +17,9 @@ from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.node import FailedProbe
 
 RUNNING = "running"
-READY_FORMS = '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'
+READY_FORMS = (
+    '"tcp", "tcp:PORT", "tcp:HOST:PORT", "http:PORT", "http://HOST:PORT/PATH", "log:REGULAR EXPRESSION", or "running"'
+)
 #: A server that accepts and then says nothing is asked again.
 HTTP_ANSWER_WITHIN_S = 2.0
 #: The body may be an endless stream.
@@ -28,6 +31,36 @@ class TcpReady(NamedTuple):
 
     host: str
     port: int
+
+
+class AnswerReady(TcpReady):
+    """A start also waits for an HTTP response of any status. Some servers listen before they load the application."""
+
+
+class AnswerProbe:
+    """Keeps one request open between probes, because a new one would go to the end of a busy server's queue."""
+
+    def __init__(self, host: str, port: int) -> None:
+        self._connection = HTTPConnection(host, port, timeout=HTTP_ANSWER_WITHIN_S)
+
+    def __call__(self) -> bool | FailedProbe:
+        try:
+            if self._connection.sock is None:
+                self._connection.request("OPTIONS", "/")  # GET could be slow or have effects
+            sock = self._connection.sock
+            with selectors.DefaultSelector() as selector:
+                selector.register(sock, selectors.EVENT_READ)
+                if not selector.select(_BODY_WITHIN_S):
+                    return FailedProbe.from_error(TimeoutError("timed out"))
+            with closing(self), self._connection.getresponse() as response:
+                _drain(response, sock)
+        except (OSError, HTTPException) as error:
+            self.close()
+            return FailedProbe.from_error(error)
+        return True
+
+    def close(self) -> None:
+        self._connection.close()
 
 
 class HttpReady(NamedTuple):
@@ -87,6 +120,8 @@ def parse_ready(text: str, port: int, own_host: str = LOOPBACK) -> Ready:
     kind, _, rest = text.partition(":")
     if kind == "http" and rest.startswith("//"):
         return _parse_http(text)
+    if kind == "http" and rest.isdecimal() and 0 < int(rest) < 65536:
+        return AnswerReady(own_host, int(rest))
     if kind == "log" and rest:
         try:
             return LogReady(re.compile(rest, re.MULTILINE))

@@ -60,7 +60,7 @@ def test_it_starts_kills_and_judges_the_server(script: Path, tmp_path: Path) -> 
     _, plan, _ = load_plan(str(tmp_path / "plan.toml"))
     (target,), (fault,) = plan.target, plan.fault
     assert target.kind == "command"
-    assert (target.command, target.ready) == (command, "tcp:8123")
+    assert (target.command, target.ready) == (command, "http:8123")
     assert (fault.kind, fault.target, plan.load.host) == ("kill", "server", "http://localhost:8123/api")
     assert (plan.load.locustfile, plan.thresholds, plan.load.run_time) == ("load/pages.py", {}, None)
     assert plan.load.users / plan.load.spawn_rate < plan.load.warm_up < fault.at
@@ -112,7 +112,7 @@ def test_the_server_that_the_plan_starts_is_loaded_whatever_host_the_file_names(
     script = tmp_path / "page.py"
     script.write_text(f"class Page:\n    host = {in_file!r}\n")
     plan = tomllib.loads(plan_text(script, command, None, tmp_path))
-    assert (plan["load"]["host"], plan["target"][0]["ready"]) == (expected, f"tcp:{port}")
+    assert (plan["load"]["host"], plan["target"][0]["ready"]) == (expected, f"http:{port}")
 
 
 @pytest.mark.parametrize(
@@ -130,7 +130,7 @@ def test_what_is_no_locustfile_gets_no_plan(name: str, text: str | None, says: s
 @pytest.mark.parametrize(("host", "port"), [(None, 8123), ("http://localhost:9", 9)])
 def test_the_command_is_given_the_port_that_is_probed_and_loaded(script: Path, host: str | None, port: int) -> None:
     plan = tomllib.loads(plan_text(script, "./serve {port} --db-port 5432", host, script.parent))
-    assert (plan["target"][0]["port"], plan["target"][0]["ready"]) == (port, f"tcp:{port}")
+    assert (plan["target"][0]["port"], plan["target"][0]["ready"]) == (port, f"http:{port}")
     assert plan["load"]["host"].startswith(f"http://localhost:{port}")
 
 
@@ -147,7 +147,8 @@ def test_the_command_is_given_the_port_that_is_probed_and_loaded(script: Path, h
 )
 def test_behind_a_proxy_the_port_of_the_command_is_probed(script: Path, command: str, port: int) -> None:
     plan = tomllib.loads(plan_text(script, command, "http://127.0.0.1:9000", script.parent))
-    assert (plan["target"][0]["ready"], plan["load"]["host"]) == (f"tcp:{port}", "http://127.0.0.1:9000")
+    ready = "http:9000" if port == 9000 else f"tcp:{port}"
+    assert (plan["target"][0]["ready"], plan["load"]["host"]) == (ready, "http://127.0.0.1:9000")
 
 
 MQTT = "class Sensor(MqttUser):\n    host = 'localhost'\n    port = 1884\n"
@@ -234,7 +235,8 @@ def test_the_run_chooses_a_port_that_nobody_names(script: Path, text: str, given
     script.write_text(text)
     write_plan(script, "./serve {port}", given, script.with_name("plan.toml"))
     plan = load_plan(str(script.with_name("plan.toml")))[1]
-    assert (plan.target[0].port, plan.target[0].ready, plan.load.host) == (None, "tcp", host)
+    ready = "http:{port}" if "host = " in text else "tcp"
+    assert (plan.target[0].port, plan.target[0].ready, plan.load.host) == (None, ready, host)
 
 
 @pytest.mark.further
