@@ -137,8 +137,12 @@ def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
     if is_overloaded(latency, names):
         return f"{LOWER_LOAD}; if the overload is intended, add --tolerate overload"
     tolerance = system.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
-    limit = "to fail the run on such requests, add --threshold 'fail_ratio < 1%'"
-    return f"{limit}; if {name_some(names, 2)} may fail, add --tolerate {tolerance}"
+    step = f"if {name_some(names, 2)} may fail, add --tolerate {tolerance}"
+    ok, failed, unknown, _ = latency.measured().outcomes()
+    if not failed:  # no threshold covers the warm-up
+        return step
+    limit = "< 1%" if 100 * failed >= ok + failed + unknown else "<= 0"
+    return f"to fail the run on such requests, add --threshold 'fail_ratio {limit}'; {step}"
 
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:

@@ -421,7 +421,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.UNREACHED_PAGE: Kind(
         TEST,
-        "Every request for a page was redirected to another one, such as the login",
+        "Every request for a page was redirected to another one, or some were redirected to a login that had failed",
         effect=NOTED,
         tolerances=("redirects",),
         names_subjects=True,

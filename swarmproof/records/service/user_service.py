@@ -292,7 +292,10 @@ class UserService:
     def _resume(self, route: str, at_ns: int) -> None:
         self._count_unserved(at_ns)
         at_s, ended = at_ns / NS_PER_S, ((_FAILURE, route), (_WAIT, route), _CONNECTION)
+        is_diverted = self._destination and self.is_redirect_unusual(route)
         for key, row in list(self._open.items()):
+            if is_diverted and row.destination == self._destination and key[1] != route:
+                continue  # one more route that leads to the login page
             if row.kind is not _PUSH and row.last_s <= at_s:
                 row.resumed_s = row.resumed_s or at_s
                 if key in ended:

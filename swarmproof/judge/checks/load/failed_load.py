@@ -193,6 +193,8 @@ class FailedLoad:
             text = f"{failure.subject} {what}{who} in {grouped(failure.attempts)} attempts"
             if failure.names[1:] and _folded_row(failure.subject) in self._all:
                 text += f", not counting those under {OTHER_NAMES}"
+            if not failure.class_name and 0 < (ended := sum(map(self._ended, failure.names))) < failure.attempts:
+                text += f"; {grouped(failure.attempts - ended)} cut off while waiting, {grouped(ended)} failed"
             text += f": {self._usual_error(failure.names)}"
             yield Observation(FAILED_NAME, failure.subject, text, next_step=step)
 
@@ -238,6 +240,11 @@ class FailedLoad:
         routes = self._routes({name: self._attempts(name, self._latency.outcomes(name)) for name in names}, {})
         route_of = {name: route for route, members in routes.items() for name in members}
         return list(dict.fromkeys(route_of.get(name, name) for name in names))
+
+    def _ended(self, name: str) -> int:
+        """Count the failures that are not waits cut off by the end of the load."""
+        counts = self._all[name]
+        return counts[FAILED] + max(counts[UNKNOWN] - self._unanswered.get(name, (0, 0))[0], 0)
 
     def _only_waited(self, names: Collection[str]) -> bool:
         """Whether none of these requests ended, as when a long poll outlasts the run."""

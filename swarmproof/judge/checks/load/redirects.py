@@ -1,7 +1,8 @@
 """Finds the pages that were never or no longer reached, because their requests were redirected to another page."""
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from swarmproof.core.message import TRY
 from swarmproof.core.units import NS_PER_S
@@ -34,7 +35,7 @@ def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -
         is_repeated = successes[route] >= max(REPEATED, sessions[route] + 1)
         return is_repeated and (is_page or f"POST {destination}" in at_start)
 
-    found = {}
+    found = dict(_after_failed_logins(latency, faults, at_start, successes)) if destinations else {}
     for route, counts in sorted(destinations.items()):
         ((destination, count),) = counts.most_common(1)
         if count >= successes[route] and is_suspect(route, destination):
@@ -57,6 +58,23 @@ def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -
         text = f"{users} no longer reached {route}: the last {total} requests were redirected to {rows[0].destination}"
         from_s, to_s = min(row.first_s for row in rows), max(row.last_s for row in rows)
         yield Observation(LOST_PAGE, route, text, int(from_s * NS_PER_S), int(to_s * NS_PER_S), next_step=step)
+
+
+def _after_failed_logins(
+    latency: LatencyStore, faults: Sequence[FaultPeriod], at_start: Collection[str], successes: Counter[str]
+) -> Iterator[tuple[str, str]]:
+    """Describe the routes that led some users back to a form of `on_start` that never accepted them."""
+    until_s = min((fault.requested_ns / NS_PER_S for fault in faults), default=math.inf)
+    refused = Counter[str]()
+    for row in latency.evidence.interruptions.rows(kinds={InterruptionKind.FAILURE}):
+        if row.ending is not InterruptionEnd.SERVED and not row.was_regular and row.noticed_s < until_s:
+            refused[route_of(row.name.partition("?")[0])] += row.users
+    for (route, destination), seconds in sorted(latency.evidence.redirects.seconds.items()):
+        login, count = f"POST {destination}", seconds.total()
+        # A logout leads there for everybody.
+        if login in at_start and refused[login] and min(seconds) < until_s and REPEATED <= count < successes[route]:
+            text = f"{route} was redirected to {destination} {grouped(count)} of {grouped(successes[route])} times"
+            yield route, f"{text}, and {login} failed for {plural(refused[login], 'user')}"
 
 
 def _lasting_redirects(

@@ -95,7 +95,7 @@ class FaultWindow:
 
     def _of_attempts(self, row: Interruption, background: Background, *, is_lasting: bool) -> Fate | None:
         is_over = row.resumed_s is not None or row.ending is InterruptionEnd.SERVED
-        if is_over and not background.was_expected(row):
+        if is_over and not (background.was_expected(row) or self._failed_only_during(row, background)):
             return None
         if self.passes_on(row):
             return Fate(row, Outcome.UNTRIED) if self._met_the_fault(row, background) else None
@@ -112,6 +112,11 @@ class FaultWindow:
         return Fate(
             row, Outcome.UNSERVED if self._has_given_up(row, background) else Outcome.UNTRIED, denied_s=denied_s
         )
+
+    def _failed_only_during(self, row: Interruption, background: Background) -> bool:
+        """A route needs no history for that. Locust even uses a new name when the request after a redirect fails."""
+        is_during = row.kind is InterruptionKind.FAILURE and row.last_s <= min(self.impact.healed_s, self.over_s)
+        return is_during and background.is_clean and not only_slows(self.impact.fault)
 
     def _of_reconnection(self, row: Interruption, denied_s: float) -> Fate:
         if not row.has_relapsed:
@@ -171,7 +176,9 @@ class FaultWindow:
 
     def _last_attempt_s(self, row: Interruption) -> float:
         """When it was sent, if it took as long as the first: giving up says nothing about the server."""
-        took_s = max(row.noticed_s - row.first_s, 0)
+        # Nobody gave up on a redirect, and only the first one may have waited for the server to start.
+        is_answered = row.kind is InterruptionKind.REDIRECT and _attempts(row) > 1
+        took_s = 0 if is_answered else max(row.noticed_s - row.first_s, 0)
         return row.last_s - took_s - self._stalls.lateness_s(row.last_s)
 
     def _of_pause(self, row: Interruption, background: Background) -> Fate | None:

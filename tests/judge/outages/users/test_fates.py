@@ -1,13 +1,17 @@
 """A few users that a fault leaves unserved are found and counted, and their healthy twins pass."""
 
 import itertools
+import re
 
 import pytest
 
 from swarmproof.judge.checks.availability import faults as faults_check
 from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.checks.load.redirects import unreached_pages
+from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
+from swarmproof.judge.kinds import FAILED_NAME, SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.ending import Wait, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
@@ -407,3 +411,65 @@ def test_the_short_waits_of_a_fault_do_not_make_its_long_ones_usual(think_s, see
 
     verdict, _, *users = judged(Crowd(script, seed=seed, faults=faults, end_s=70))
     assert (verdict, [one.affected for one in users]) == (VALID, [len(delayed[fault]) for fault in faults])
+
+
+@seeds
+def test_users_whose_first_redirect_waited_for_a_slow_start_are_not_served_again(seed):
+    def script(user):
+        for name in itertools.cycle(["GET /bills", "GET /balance"]):
+            takes_s = 30 - user.now_s if user.crowd.is_down else 0.005
+            yield from user.request(name, takes_s=takes_s, leads_to="/login" * (user.now_s >= 10))
+            yield from user.think(2)
+
+    crowd = Crowd(script, users=6, seed=seed, faults=((10, 28),), end_s=45)
+    users = judged(crowd)[2]
+    assert (users.affected, users.redirected, users.served_again) == (6, 6, 0)
+    assert {crowd.account.unserved[crowd.ns(at_s) // 10**9] for at_s in range(31, 44)} == {6}
+
+
+def test_a_user_whose_first_failure_has_a_new_name_is_affected():
+    def script(user):
+        while True:
+            is_new = user.crowd.is_down and user.number < VICTIMS and user.number not in user.crowd.harmed
+            yield from user.request("POST /thanks" if is_new else ORDER, fails=user.crowd.is_down)
+            yield from user.think(1)
+
+    verdict, _, users = judged(crowd := Crowd(script))
+    assert (verdict, users.affected, users.served_again) == (VALID, len(crowd.harmed), len(crowd.harmed))
+
+
+@pytest.mark.parametrize("tries_again", [False, True])
+def test_redirects_to_a_login_that_refused_the_users_are_noted(tries_again):
+    def script(user):
+        user.crowd.account.start_requests.add("POST /login")
+        is_refused = user.number < VICTIMS
+        yield from user.request("POST /login", fails=is_refused)
+        for _ in range(5):
+            yield from user.request(ORDER, leads_to="/login" * is_refused)
+        if tries_again:
+            yield from user.request("POST /login")
+
+    found = unreached_pages(Crowd(script, faults=()).case().latency)
+    assert [note.subject for note in found] == ([] if tries_again else [ORDER])
+
+
+@pytest.mark.parametrize("failures", [1, 2, 20])
+def test_the_limit_that_is_said_to_fail_the_run_does(failures):
+    def script(user):
+        for number in range(10):
+            yield from user.request(ORDER, fails=number == 5 and user.number < failures)
+            yield 3
+
+    (note,) = failed_requests(Crowd(script, faults=()).case())
+    limit = note.next_step.partition("'fail_ratio ")[2].partition("'")[0]
+    assert thresholds.check(Crowd(script, faults=()).case(fail_ratio=limit)).verdict == MISSED
+
+
+def test_requests_that_were_cut_off_are_not_blamed_on_the_error_of_others():
+    def script(user):
+        yield from user.request(PAGE)
+        yield from user.request(ORDER, fails=True, takes_s=999 if user.number < 7 else 0.005)
+
+    case = Crowd(script, faults=()).case()
+    (note,) = FailedLoad(case, case.latency).observations()
+    assert (note.kind, re.findall(r"\d+", note.text)[:3]) == (FAILED_NAME, ["20", "7", "13"])
