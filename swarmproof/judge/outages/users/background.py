@@ -36,7 +36,12 @@ class Background:
         self._line = Timeline(requests.latency, names)
         self._before = [row for row in rows if requests.warm_s <= row.noticed_s < self._first.begin_s]
         # A short baseline misses what is rare. Interruptions that come and go after the last deadline show it too.
-        self._after = [row for row in rows if row.first_s > self._calm_s and row.ending is InterruptionEnd.SERVED]
+        ended = (row for row in rows if row.first_s > self._calm_s and row.ending is InterruptionEnd.SERVED)
+        self._after = [row for row in ended if not self._continues_an_outage(row)]
+
+    def _continues_an_outage(self, row: Interruption) -> bool:
+        """Whether its users have not been served since an interruption before the deadline."""
+        return row.previous_s is not None and (row.served_s or 0) < row.previous_s <= self._calm_s
 
     @property
     def is_clean(self) -> bool:

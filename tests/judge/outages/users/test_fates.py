@@ -473,3 +473,21 @@ def test_requests_that_were_cut_off_are_not_blamed_on_the_error_of_others():
     case = Crowd(script, faults=()).case()
     (note,) = FailedLoad(case, case.latency).observations()
     assert (note.kind, re.findall(r"\d+", note.text)[:3]) == (FAILED_NAME, ["20", "7", "13"])
+
+
+def test_the_end_of_a_long_outage_does_not_make_its_first_waits_ordinary():
+    def script(user):
+        while not user.crowd.is_down:
+            yield from user.request(PAGE)
+            yield from user.think(0.1)
+        yield from user.request(PAGE, takes_s=2)
+        if user.number == 0:
+            while user.now_s < 30:
+                yield from user.request(PAGE, fails=True, takes_s=5)
+            yield from user.request(PAGE, takes_s=1.5)
+        while True:
+            yield from user.request(PAGE)
+            yield from user.think(0.1)
+
+    *_, users = judged(Crowd(script, users=6, end_s=40))
+    assert users.affected == 6
