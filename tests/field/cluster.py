@@ -119,7 +119,8 @@ def run(condition: str, swarmproof: Callable[..., subprocess.Popen[bytes]]) -> R
     exchanges = {node.port: list(filter(_refs_in, capture.exchanges)) for node, capture in captures.items()}
     verdict = json.loads(Path("runs/latest/verdict.json").read_text())
     result = _compare_counts(verdict, exchanges, stored)
-    result.expect("exit code", process.returncode, 0)
+    # ovsdb-server can store a write twice when a paused leader resumes.
+    result.expect("exit code", process.returncode, int(max(stored.values()) > 1))
     true_s = min(ended_s for began_s, ended_s in writes if began_s > fault_s) - fault_s
     reported_s = _evidence(verdict, "liveness")["recovery"]["after_s"]
     print(f"recovery: {reported_s:.2f} s reported, {true_s:.2f} s for the independent client")
