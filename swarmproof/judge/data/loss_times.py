@@ -22,7 +22,7 @@ _RECENT_S: Final = 2.0
 _RECENT_PAUSES: Final = 3
 _VERBS: Final = {"kill": "was killed", "term": "was stopped", "pause": "was paused", "power": "lost power"}
 _SAME_DATA: Final = "check that both versions and any migration keep the same data, and that a restart alone loses none"
-_WITHOUT_FAULT: Final = "see in the server's log whether those writes (--details) were never stored, or undone later"
+_WITHOUT_FAULT: Final = "see in the server's log whether those writes (verdict.json) were never stored, or undone later"
 
 
 def with_loss_times(check: Assessment, case: Case) -> Assessment:

@@ -27,7 +27,8 @@ def observations_of_load(case: Case) -> Iterator[Observation]:
     if text := _abort(case):
         yield Observation(ABORTED_LOAD, "", text)
     elif text := _early_end(case) or _cut_stages(case):
-        yield Observation(EARLY_END, "", text)
+        step = "for a result of the whole test, let it run to its end" if _was_stopped_by_hand(case) else ""
+        yield Observation(EARLY_END, "", text, next_step=step)
     for feed in case.info.load.used_up_feeds:
         yield Observation(EARLY_END, feed.file, f"{feed.file} ran out after {plural(feed.rows, 'row')}")
     if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
@@ -38,9 +39,13 @@ def observations_of_load(case: Case) -> Iterator[Observation]:
             yield Observation(UNTIMED_EVENTS, "", describe_unconfirmed(period_s))
 
 
+def _was_stopped_by_hand(case: Case) -> bool:
+    return case.info.interrupted or case.info.ending.cause == BY_HAND
+
+
 def _abort(case: Case) -> str:
     """Describe how the script gave up, if it did."""
-    load, is_by_hand = case.info.load, case.info.interrupted or case.info.ending.cause == BY_HAND
+    load, is_by_hand = case.info.load, _was_stopped_by_hand(case)
     if case.latency and case.latency.evidence.load.classes and not _has_quit(case, case.latency):
         return ""  # the account shows why each user ended
     end = "" if is_by_hand else _early_end(case)
