@@ -480,11 +480,9 @@ def test_the_end_of_a_long_outage_does_not_make_its_first_waits_ordinary():
         while not user.crowd.is_down:
             yield from user.request(PAGE)
             yield from user.think(0.1)
+        while user.number == 0 and user.now_s < 24:
+            yield from user.request(PAGE, fails=True, takes_s=5)
         yield from user.request(PAGE, takes_s=2)
-        if user.number == 0:
-            while user.now_s < 30:
-                yield from user.request(PAGE, fails=True, takes_s=5)
-            yield from user.request(PAGE, takes_s=1.5)
         while True:
             yield from user.request(PAGE)
             yield from user.think(0.1)
