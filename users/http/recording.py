@@ -58,7 +58,14 @@ class HttpRecording(Recording):
         return " ".join(("first byte", *recorder.names.row(self.request_type, name, self.others)))
 
     def count(  # noqa: PLR0917  # keywords are slower
-        self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int, first_byte_ns: int = 0
+        self,
+        name: str,
+        intended_ns: int,
+        call_ns: int,
+        return_ns: int,
+        length: int,
+        first_byte_ns: int = 0,
+        greenlet: Any = None,
     ) -> bool:
         """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
         if self.listeners != self.locust_alone:
@@ -73,7 +80,7 @@ class HttpRecording(Recording):
         tally.intended.append(intended_ns)
         tally.call.append(call_ns)
         tally.returned.append(return_ns)
-        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+        if (life := getattr(getcurrent() if greenlet is None else greenlet, USER_LIFE, None)) is not None:
             service = life.service
             if return_ns - call_ns < LONG_NS and tally.operation in service.working and return_ns >= service.served_ns:
                 service.served_ns = return_ns

@@ -2,7 +2,7 @@
 
 import codecs
 import json as jsonlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from email.message import Message
@@ -27,6 +27,7 @@ from swarmproof.records.tracking.stream_life import fails_block, mark_counted
 from swarmproof.records.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
+from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.reports import CaughtResponse, RequestReport
 from swarmproof.users.http.streams import MAX_UNREAD_BYTES, Stream, split_lines
 
@@ -93,6 +94,7 @@ class Response:
     sent_body = NO_BODY  # that was sent
     sent_data = b""  # the whole request
     diverted_to: Destination | None = None
+    earlier_hops: tuple[Sequence[tuple[Template, Answer]], Body] = (), NO_BODY  # for `history`, with the first body
     is_streamed = _has_events = False
 
     # Filled by `of`, or where every call counts (`FastHttpSession`): Python makes objects faster without `__init__`.
@@ -135,7 +137,11 @@ class Response:
     @cached_property
     def history(self) -> list["Response"]:
         """The redirect responses that led to this one, oldest first."""
-        return []
+        hops, first_body = self.earlier_hops
+        responses = [Response.of(template, answer.head, answer.body, 0, 0) for template, answer in hops]
+        if responses:
+            responses[0].sent_body = first_body
+        return responses
 
     @property
     def status(self) -> str:
@@ -253,7 +259,8 @@ class Response:
     @property
     def asked_url(self) -> str:
         """The URL of the original request, before any redirect."""
-        return self.history[0].url if self.__dict__.get("history") else self.url
+        hops, _ = self.earlier_hops
+        return hops[0][0].url if hops else self.url
 
     def raise_for_status(self) -> None:
         """Raise `error` if the request failed: by its status, a failed check or a network error."""

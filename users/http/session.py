@@ -218,8 +218,10 @@ class FastHttpSession(SessionState):
                     response.request_template = template
                     response.parsed_head = head
                     response.received_data = content
-                    response.elapsed_ns = return_ns - call_ns
-                    response.first_byte_ns = first_byte_ns = (call.first_byte_ns or return_ns) - call_ns
+                    response.elapsed_ns = first_byte_ns = return_ns - call_ns
+                    if call.first_byte_ns:
+                        first_byte_ns = call.first_byte_ns - call_ns
+                    response.first_byte_ns = first_byte_ns
                     response.sent_body = body
                     response.sent_data = sent
                     if log is not None:
@@ -227,9 +229,12 @@ class FastHttpSession(SessionState):
                     if (log is not None or not head.is_plain) and self.departures is not None:
                         self.departures.give_way()  # a plain exchange has too little code to gain from it
                     pace.returned(return_ns, greenlet := getcurrent())
-                    LATEST_REPLY.keep((greenlet, method, name, call_ns, response))
+                    keep = LATEST_REPLY.keep  # calling a slot like a method is slower
+                    keep((greenlet, method, name, call_ns, response))
                     if not catch_response:
-                        if recording.count(name, intended_ns, call_ns, return_ns, len(content), first_byte_ns):
+                        if recording.count(
+                            name, intended_ns, call_ns, return_ns, len(content), first_byte_ns, greenlet
+                        ):
                             return response
                     elif not context and recording.listeners == recording.locust_alone:
                         response.unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
@@ -318,8 +323,8 @@ class FastHttpSession(SessionState):
             note(response, manner.is_caught, trip.streams)
         if failure is None:
             response.error = judge(recording, manner.name, response, trip, manner.expect)
-            if trip.answer and (trip.history or trip.answer.head.location):
-                response.diverted_to = destination_of(trip.template.url, trip.answer.head.location or response.url)
+            if trip.answer and ((location := trip.answer.head.location) or trip.history):
+                response.diverted_to = destination_of(trip.template.url, location or trip.last[0].url)
         response.sent_data = trip.sent
         if trip.streams and response.error is not None and not (response.is_streamed and response.ok):
             is_timeout = isinstance(failure, ReplyTimeout)
@@ -378,8 +383,7 @@ class FastHttpSession(SessionState):
             response = Response.of(template, head, body, 0, elapsed_ns)
         response.sent_body, response.first_byte_ns = sent_body, trip.first_byte_ns - trip.call_ns
         if trip.history:
-            response.history = [Response.of(one, sent.head, sent.body, 0, 0) for one, sent in trip.history]
-            response.history[0].sent_body = trip.body
+            response.earlier_hops = trip.history, trip.body
         return response
 
     def _nowhere(self, method: str, url: str) -> Template:

@@ -72,3 +72,14 @@ def test_the_shortcut_for_repeated_redirects_changes_no_interruption(requests):
         return list(service.open_interruptions(now_ns)), shared.ended.rows(), service.served_ns
 
     assert interruptions(True) == interruptions(False)
+
+
+def test_the_shortcut_for_a_moved_page_hides_no_other_page():
+    starts = ["/", "http://", "http://host/", "/v2/", "/login#/", "/login?next=/"]
+    urls = [start + end for start in starts for end in ("17", "orders", "orders/17", "17?a=1", "")]
+    for asked in urls:
+        for reached in urls:
+            if path := diversion(asked, reached):
+                assert destination_of(asked, reached).page == path
+    assert destination_of("/links/17", "/items/17?from=1") is None
+    assert destination_of("/17?a=/17", "/17").is_same_path

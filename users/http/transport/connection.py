@@ -110,7 +110,8 @@ class HttpConnection(Connection):
             if woken:
                 woken.popleft().switch()
             else:
-                self.wait()
+                wait = self.wait
+                wait()
         except BaseException:
             call.greenlet = None
             call.return_ns = monotonic_ns()

@@ -38,12 +38,22 @@ def diversion(asked: str, reached: str, *, is_read: bool = False) -> str:
     return "" if first[-1:] == last[-1:] or is_object or is_container else paths[1] or "/"
 
 
-@functools.lru_cache(maxsize=1024)
 def destination_of(asked: str, reached: str, *, is_read: bool = False) -> Destination | None:
     """As `diversion`, but the same path is also another page if a parameter of the query was dropped or replaced.
 
     The result then has only the names of the new parameters. Their values may be secrets or ids.
     """
+    # A page that has only moved keeps its last segment. That is often an id, so the cache would not help.
+    head, _, page = asked.rpartition("/")
+    new_head, _, new_page = reached.partition("?")[0].rpartition("/")
+    is_same_page = page == new_page and page.isalnum() and "/" not in (head[-1:], new_head[-1:])  # not a host
+    if is_same_page and "?" not in head and "#" not in head and "#" not in new_head:
+        return None
+    return _parsed_destination(asked, reached, is_read)
+
+
+@functools.lru_cache(maxsize=1024)
+def _parsed_destination(asked: str, reached: str, is_read: bool) -> Destination | None:
     if (path := diversion(asked, reached, is_read=is_read)) or "?" not in asked:
         return Destination(path) if path else None
     try:
