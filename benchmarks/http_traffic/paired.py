@@ -183,12 +183,12 @@ def _visit(client: str, tool: Tool, peer: Tool, budget: float | None, guard: flo
 #: Its handshake is cheaper, so the rest weighs more. With OpenSSL 3.0, a bare socket costs as much as k6.
 _HAS_NEW_OPENSSL: Final = ssl.OPENSSL_VERSION_INFO >= (3, 5)
 PAIRS: Final = {
-    "visit": _visit("our client", _OURS, Tool("bare"), 1.2, guard=1.95 if _HAS_NEW_OPENSSL else 1.75),
+    "visit": _visit("our client", _OURS, Tool("bare"), 1.2, guard=1.85),
     "visit-floor": _visit("a minimal Locust user", Tool("minimal"), Tool("bare"), None),
     "visit-k6": _visit("our client", _OURS, _K6, 1, guard=1.35)
     if _HAS_NEW_OPENSSL
     else _visit("our client", _OURS, _K6, None),
-    "visit-stock": _visit("`--fast-requests`", _FAST_REQUESTS, _K6, 2),
+    "visit-stock": _visit("`--fast-requests`", _FAST_REQUESTS, _K6, 2, guard=2.2),
     "start-fasthttp": _start("a stock FastHttpUser", _FASTHTTP),
     "start-httpuser": _start("a stock HttpUser", _HTTPUSER),
     "start-verified": _start("a stock HttpUser that verifies", _HTTPUSER, _GET._replace(verified=True)),
