@@ -33,6 +33,15 @@ def test_failures_until_the_end(faults, overloaded, verdict):
     assert (found, "--rate" in next_step) == (verdict, 24 in overloaded)
 
 
+@pytest.mark.parametrize(("is_overload", "verdict"), [(True, UNKNOWN), (False, INVALID)])
+def test_a_rare_request_is_judged_by_its_last_failures(is_overload, verdict):
+    load = Session(faults=()).at(CALL, range(25), count=100).at("rare", range(3)).at("rare", range(3, 15), FAILED)
+    for at_s in [*range(3, 15)] * 10 * is_overload:
+        load.evidence.note_overload("rare", load.ns(at_s + 0.001))
+    found, next_step = answer(load)
+    assert (found, "--rate" in next_step) == (verdict, is_overload)
+
+
 @pytest.mark.parametrize("faults", [(), ((5, 8),)])
 @pytest.mark.parametrize(("trials", "verdict"), [([5], UNKNOWN), (range(5, 25), INVALID)])
 def test_behind_a_breaker_only_failed_trials_convict(faults, trials, verdict):

@@ -268,7 +268,7 @@ def _ends_in_overload(case: Case, incident: Incident) -> bool:
     """Whether an outage that began before any fault still consists of refusals at a rate limit or at capacity."""
     if incident.has_ended or any(impact.begin_s <= incident.first_s for impact in case.impacts):
         return False
-    until_s = min(incident.end_s, case.outages.requests.end_s)
+    until_s = min(incident.last_s, case.outages.requests.end_s)  # a rare request may not be sent near the end
     return _is_overloaded(case, [incident.name], max(incident.begin_s, until_s - case.recovery_bound_s), until_s)
 
 
