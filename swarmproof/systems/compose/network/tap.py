@@ -8,11 +8,16 @@ import array
 import os
 import socket
 import struct
+import sys
 from collections.abc import Collection
 from contextlib import suppress
 
 from swarmproof.systems.compose.network.filters import DESTINATION, INSTRUCTION_BYTES, SOURCE, Filter
 from swarmproof.targets.network.interception import MAX_PACKET, attribute, enlarge_buffer
+
+# The sidecar's image has only the modules that are imported here, so no function may import another.
+if sys.platform != "win32":
+    import fcntl
 
 _ETH_P_ALL, _SIOCGIFADDR, _SO_ATTACH_FILTER = 3, 0x8915, 26
 _SOL_PACKET, _PACKET_STATISTICS = 263, 6
@@ -61,8 +66,6 @@ class Tap:
         return int(struct.unpack("II", self.socket.getsockopt(_SOL_PACKET, _PACKET_STATISTICS, 8))[1])
 
     def _find(self, address: str) -> tuple[int, str]:
-        import fcntl
-
         for index, name in socket.if_nameindex():
             with suppress(OSError):  # it has no address
                 reply = fcntl.ioctl(self.socket, _SIOCGIFADDR, struct.pack("40s", name.encode()))
