@@ -45,7 +45,7 @@ def handle(messages: list[Message]) -> Any:
     worker: Any = object.__new__(WorkerRunner)
     worker.client = SimpleNamespace(send=lambda message: None)
     worker.client_id, worker.worker_state, worker.last_received_spawn_timestamp = "worker", "running", 0
-    worker.environment = SimpleNamespace(parsed_options=options, host="", stop_timeout=0)
+    worker.environment = SimpleNamespace(parsed_options=options, parsed_locustfiles=None, host="", stop_timeout=0)
     worker.greenlet, worker.spawning_greenlet, worker.start_worker = Group(), None, lambda users: None
     for message in messages:
         worker.handle_message(message)
