@@ -17,6 +17,7 @@ import gevent
 from locust import events
 
 from swarmproof.core.process_identity import identify
+from swarmproof.core.redaction import redact
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.own_options import own_option
@@ -198,10 +199,10 @@ class Lifecycle:
     def _before_test(self, **_: Any) -> None:
         try:
             self.prepare_test()
-        except ClusterError as error:
-            logger.error("the test cannot begin: %s", error)
+        except Exception as error:  # Locust would log it, and load a cluster that was not checked
+            logger.error("the test cannot begin: %s", error, exc_info=not isinstance(error, ClusterError))
             if extension := getattr(self._environment, "swarmproof", None):
-                extension.problem = f"the test cannot begin: {error}"  # for the page
+                extension.problem = redact(f"the test cannot begin: {error}")  # for the page
             raise gevent.GreenletExit from None  # ends the greenlet that would start the users
 
     def _on_test_start(self, **_: Any) -> None:

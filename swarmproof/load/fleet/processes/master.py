@@ -102,6 +102,10 @@ class Commander(RunExtension):
         """Why the last test could not begin."""
         return self._problem or (self.setups.status.failure if self.setups else "")
 
+    @problem.setter
+    def problem(self, value: str) -> None:
+        self._problem = value
+
     @property
     def records(self) -> RunRecords:
         return self._records
