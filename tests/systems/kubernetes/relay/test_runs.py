@@ -91,7 +91,7 @@ def test_the_load_is_balanced_and_counted_with_only_the_roles(shop: str, tmp_pat
     assert min(counts) > sum(counts) / 10
     assert abs(sum(counts) - targets["examined"]["operations"]) <= 2  # in flight at the end
     assert targets["evidence"]["reached"] == ["web"]
-    assert "including the relay" in done.stdout
+    assert "the relay's tunnel" in done.stdout
     wait_until(lambda: not leftovers(shop), "the relay's removal", **SLOWLY)
 
 
