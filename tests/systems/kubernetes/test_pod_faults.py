@@ -70,17 +70,17 @@ def running(folder, *faults):
             yield run
         finally:
             if run.main.running:
-                kill_with_children(run)
+                kill_with_children(run.main)
 
 
-def kill_with_children(run):
+def kill_with_children(parent):
     """The guard must not get the chance to help."""
-    family = [psutil.Process(run.main.pid), *psutil.Process(run.main.pid).children(recursive=True)]
+    family = [psutil.Process(parent.pid), *psutil.Process(parent.pid).children(recursive=True)]
     for number in (signal.SIGSTOP, signal.SIGKILL):
         for process in family:
             with suppress(psutil.NoSuchProcess):
                 process.send_signal(number)
-    run.main.wait()
+    parent.wait()
 
 
 def faults_in(folder):
@@ -276,7 +276,7 @@ def test_the_faults_of_a_killed_run_end_and_clean_removes_its_namespace_only_the
             assert clean()
             web, db = address_of("web", name), address_of("db", name)
             assert "error" in call(web, db)
-            kill_with_children(run)
+            kill_with_children(run.main)
             began = time.monotonic()
             wait_until(lambda: "pod" in call(web, db), "the expiry", LEASE_S + 2)
             print(f"expired after {time.monotonic() - began:.1f} s")

@@ -47,14 +47,14 @@ def test_faults_follow_a_workload_up_and_down(tmp_path: Path, python_image: str)
 
     with pod_faults.running(tmp_path, "reject db from=web @1s for 14s", "kill web @17s", "delete web @28s") as process:
         pod_faults.wait_for_effect(tmp_path, "reject")
-        name = created_by((tmp_path / "output").read_text())
+        name = created_by(process.stdout())
         assert len(pods()) == 2
         kubectl("scale", "deployment/web", "--replicas=3", namespace=name)
         wait_until(lambda: cut_off() == 3, "the cut of the added pod", 14, poll_s=0.5)
         wait_until(lambda: pod_faults.faults_in(tmp_path).get("kill", {}).get("healed_ns"), "the restarts", **SLOWLY)
         assert [pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods()] == [1, 1, 1]
         kubectl("scale", "deployment/web", "--replicas=2", namespace=name)
-        assert process.wait(120) == 0
+        assert process.main.wait(120) == 0
     assert [len(fault["chosen_names"]) for fault in faults_of(tmp_path)] == [1, 3, 2]
     assert not {kind for kind, _ in observed(tmp_path)} & {kinds.RESTART, kinds.REMOVED_POD}
     assert not [line for line in checks_of(tmp_path)["targets"]["not_checked"] if re.search(r"web\d", line)]
