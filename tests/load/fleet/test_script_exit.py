@@ -96,7 +96,7 @@ def test_a_supervised_run_is_checked_too(tmp_path, holds, action, code):
     assert done.returncode == code, done.stdout + done.stderr
 
 
-@extended
+@pytest.mark.further
 def test_an_invariant_answers_for_its_greenlets_and_pools(tmp_path):
     bodies = {
         "greenlet": "gevent.spawn(fails).join()",

@@ -25,6 +25,7 @@ from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_traceba
 from swarmproof.load.fleet.recording.script_exceptions import (
     is_ours,
     is_users,
+    is_users_file,
     lacked_setup,
     observe_internal_error,
     place_of,
@@ -179,7 +180,7 @@ def _by_script(greenlet: Any) -> bool:
     frame = getattr(greenlet, "spawning_stack", None)
     while frame is not None and "/gevent/" in with_slashes(frame.f_code.co_filename):
         frame = frame.f_back
-    return frame is not None and is_users(frame)
+    return frame is not None and is_users_file(frame.f_code.co_filename)  # gevent's copies of frames have no globals
 
 
 def _count(failure: _Failure) -> None:
