@@ -5,6 +5,7 @@ It acknowledges and forgets every fifth order that is posted to /lossy/orders.
 
 import json
 import os
+import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import count
 
@@ -38,5 +39,12 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+class Server(ThreadingHTTPServer):
+    def handle_error(self, *arguments: object) -> None:
+        """The end of a load cuts requests off. Their tracebacks would be mixed into the pod's log."""
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(*arguments)
+
+
 if __name__ == "__main__":
-    ThreadingHTTPServer(("", int(os.environ.get("PORT", "8000"))), Handler).serve_forever()
+    Server(("", int(os.environ.get("PORT", "8000"))), Handler).serve_forever()
