@@ -22,7 +22,7 @@ FOREIGN = frozenset({"--help", "--build", "--scale", "--html", "--require-hashes
 FOREIGN |= {"--generate-hashes", "--no-annotate", "--no-header", "--no-emit-index-url", "--universal"}
 FOREIGN |= {"--python-version", "--extra", "--no-install-recommends", "--db-password", "--routing-key"}
 FOREIGN |= {"--peer", "--privileged", "--from", "--mount", "--swarmproof-repeat"}
-FOREIGN |= {"--no-services", "--no-ui", "--analytics-off", "--python", "--grpc"}
+FOREIGN |= {"--no-services", "--no-ui", "--analytics-off", "--python", "--grpc", "--upgrade"}
 #: Files that a run, a reader or a machine makes.
 MADE_ELSEWHERE = re.compile(
     r"runs/|test-reports/|operations/|latency/|violations/|nodes/|data/|lines/|h:p|\.venv|path/|text/|host|/metrics"
