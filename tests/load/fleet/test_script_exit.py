@@ -110,6 +110,20 @@ def test_an_invariant_answers_for_its_greenlets_and_pools(tmp_path):
     assert [found[f"invariant {name}"] for name in bodies] == ["invalid", "invalid", "unknown", "valid"]
 
 
+@pytest.mark.further
+def test_a_failed_assert_counts_even_if_its_greenlet_cannot_be_inspected(tmp_path):
+    more = """
+class Opaque(gevent.Greenlet):
+    spawning_stack = "not a frame"
+
+@invariant
+def opaque():
+    Opaque.spawn(fails).join()
+"""
+    done = run(tmp_path, SCRIPT.format(holds=True) + more)
+    assert (done.returncode, checks(tmp_path)["invariant opaque"]) == (1, "invalid"), done.stdout + done.stderr
+
+
 @extended
 def test_a_worker_has_done_its_slow_preparations_before_it_connects(tmp_path):
     probe = """

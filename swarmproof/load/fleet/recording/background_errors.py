@@ -59,10 +59,11 @@ class _Failure:
     #: Returns the greenlet or future from which it can be fetched; None once that is gone.
     holder: Callable[[], Any]
     at_s: float
-    loss_s: int | None
-    is_spawned_by_script: bool
-    is_task: bool
-    lacks_setup: bool
+    #: With these defaults, an exception whose origin could not be determined counts as the script's.
+    loss_s: int | None = None
+    is_spawned_by_script: bool = True
+    is_task: bool = False
+    lacks_setup: bool = False
 
     @property
     def is_handled(self) -> bool:
@@ -107,10 +108,14 @@ class BackgroundErrors:
             held: Callable[[], Any] = weakref.ref(holder)
         except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand
             held = functools.partial(_constant, None if holder is None else True)
-        origin = _by_script(holder), hasattr(holder, "_log_traceback"), lacked_setup()
-        self._pending.append(_Failure(error, error.__traceback__, held, time.monotonic(), second_of_loss(), *origin))
-        if len(self._pending) > _MAX_PENDING:
-            self._hub.loop.run_callback_threadsafe(self._trim)
+        failure = _Failure(error, error.__traceback__, held, time.monotonic())
+        try:
+            failure.loss_s, failure.is_task = second_of_loss(), hasattr(holder, "_log_traceback")
+            failure.is_spawned_by_script, failure.lacks_setup = _by_script(holder), lacked_setup()
+        finally:  # an error in inspecting the script's objects must not hide a failed assert
+            self._pending.append(failure)
+            if len(self._pending) > _MAX_PENDING:
+                self._hub.loop.run_callback_threadsafe(self._trim)
 
     def count_abandoned(self) -> None:
         """Count the exceptions that nobody can fetch any more. Call it once a second."""
