@@ -10,7 +10,7 @@ _THREADS = "OPENBLAS_NUM_THREADS"
 
 @contextmanager
 def without_collections() -> Iterator[None]:
-    """Suspend garbage collections, which find next to nothing during imports."""
+    """Suspend garbage collections in the whole process. During imports, they find next to nothing."""
     was_collecting = gc.isenabled()
     gc.disable()
     try:
