@@ -304,6 +304,8 @@ class RaftNode:
                 self._on_change(ready)
             for alarm in ready.alarms:
                 log.error("alarm", reason=alarm)
+            if len(ready.committed) >= core.config.max_committed_entries:
+                break  # clients and peers must not wait for the replay of a long log; the next tick continues it
         if self._confirmed_reads:
             self._serve_reads()
         self._flush_clients()
@@ -394,10 +396,14 @@ class RaftNode:
 
     def _on_read_state(self, context: int, index: int, ok: bool) -> None:
         deadline_s, reads = self._asked_reads.pop(context, (0.0, []))
-        if ok:
-            self._confirmed_reads.append(_ConfirmedReads(index, deadline_s, reads))
-        else:
+        core = self.core
+        if not ok:
             self._ask_again(reads)
+        elif core.is_leader or index - self.machine.applied_index <= core.config.max_committed_entries:
+            self._confirmed_reads.append(_ConfirmedReads(index, deadline_s, reads))
+        else:  # another node answers sooner than this one catches up
+            for read in reads:
+                read.client.reply(read.request_id, self._not_leader(core.leader))
 
     def _serve_reads(self) -> None:
         confirmed, applied_index = self._confirmed_reads, self.machine.applied_index

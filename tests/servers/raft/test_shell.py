@@ -93,3 +93,28 @@ def test_a_confirmed_read_that_the_node_never_catches_up_to_is_answered_all_the_
     finally:
         node.stop()
     assert client.replies[7] == kv.KvReply(kv.UNKNOWN, error=READ_BEHIND)
+
+
+def test_a_follower_that_replays_a_long_log_redirects_reads_until_it_has_caught_up() -> None:
+    sent: list[PeerMessage] = []
+    shell = Shell(1, (1, 2, 3), lambda event: None, sent.append, snapshot_entries=10**6)
+    node, client = shell.node, ShellClient(shell)
+    last = 5 * node.core.config.max_committed_entries
+    entries = [Entry(index=index, term=1, data=b"") for index in range(1, last)]
+    entries.append(Entry(index=last, term=1, data=kv.encode_request(KvRequest(kv.PUT, "k", "v"))))
+    node.on_message(Append(2, 1, 1, 0, 0, last, entries))
+
+    def read(request_id: int) -> kv.KvReply:
+        client.ask(request_id, KvRequest(kv.GET, "k"))
+        gevent.sleep(0)
+        *_, question = (message for message in sent if type(message) is ReadRequest)
+        node.on_message(ReadReply(2, 1, 1, question.context, last, True))
+        gevent.sleep(0)
+        return client.replies[request_id]
+
+    early = read(1)
+    assert (early.result, early.leader) == (kv.NOT_LEADER, kv.Leader(2, "nowhere"))
+    for _ in range(3):
+        shell.tick()
+        gevent.sleep(0)
+    assert read(2).value == "v"
