@@ -19,6 +19,7 @@ from locust.exception import RescheduleTask
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.stream_life import open_streams
@@ -30,6 +31,12 @@ from tests.users.grpc_user import scripts
 from tests.users.grpc_user.conftest import serving, wait_until
 
 ECHO, COUNT = "/sample.Sample/Echo", "/sample.Sample/Count"
+
+
+@pytest.fixture(autouse=True)
+def fresh_metrics(monkeypatch):
+    """Earlier tests in this process may have reached the limit on metric names."""
+    monkeypatch.setattr(recorder, "metrics", MetricRecorder())
 
 
 @contextmanager
