@@ -150,13 +150,14 @@ def test_a_slow_application_has_only_some_flags_tried_and_the_others_named(tmp_p
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize(("ignored_by", "verdict"), [(["PATCH"], "UNKNOWN"), (["POST", "PATCH"], "VALID +but")])
-def test_a_flag_whose_edits_have_no_effect_is_in_the_verdict(tmp_path, ignored_by, verdict) -> None:
+@pytest.mark.parametrize(("ignored_by", "code", "effect"), [(["PATCH"], 2, "unknown"), (["POST", "PATCH"], 0, "noted")])
+def test_a_flag_whose_edits_have_no_effect_is_in_the_verdict(tmp_path, ignored_by, code, effect) -> None:
     with serving(Library("wide")) as app:
         app.intercept = lambda method, _, sent: method in ignored_by and sent.pop("lent", None) and None
         new_api(app, tmp_path)
         done = run_briefly(tmp_path, until=has_served(app))
-    assert re.search(f"verdict {verdict} .*lent", done.stdout), done.stdout + done.stderr
+    effects = {one["effect"] for one in verdict_in(tmp_path)["findings"] if "lent" in one["sentence"]}
+    assert (done.returncode, effect in effects) == (code, True), done.stdout + done.stderr
 
 
 @pytest.mark.extended
