@@ -3,7 +3,7 @@
 import weakref
 from collections.abc import Callable
 from operator import attrgetter
-from time import monotonic_ns, time_ns
+from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, Self
 
 import gevent
@@ -11,6 +11,7 @@ from gevent.event import Event
 
 from swarmproof.load.calls.backlogs import Arrival, Backlog, UnreadPushes
 from swarmproof.load.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
+from swarmproof.load.timing.kernel_times import clocks
 from swarmproof.protocols.calls.messages import Push, StreamEnd
 from swarmproof.records.measurements.request_names import MAX_NAMES
 from swarmproof.records.recorder import recorder
@@ -279,7 +280,8 @@ class Inbox:
             name = self._row = client.row_of(push)
             if push.error is None:
                 if client.has_sent_at and (sent_at_s := client.user.sent_at(push.payload)) is not None:
-                    since_ns = now_ns - max(0, int(time_ns() - sent_at_s * 1e9))
+                    handled_ns, wall_ns = clocks.read()  # the push may have waited since `now_ns`
+                    since_ns = min(now_ns, handled_ns - int(wall_ns - sent_at_s * 1e9))
                 failure = client.handle_push(name, push)
             else:
                 failure = ServerError.of(push.error)

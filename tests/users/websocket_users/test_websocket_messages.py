@@ -142,6 +142,30 @@ def test_intervals_between_the_servers_messages_are_not_part_of_all(server: Serv
     assert store.histogram().total == 1, "only price"
 
 
+def test_a_delivery_time_ends_when_the_push_arrives(server):
+    seen_s = []
+
+    class SlowParser(Subscriber):
+        abstract = True
+        subscriptions = ()
+
+        def sent_at(self, received):
+            seen_s.append(time.time())
+            time.sleep(0.1)
+            return super().sent_at(received)
+
+    recorder.gather()
+    recorder.latency.reset()
+    recorder.evidence = Evidence()
+    with in_process(SlowParser, host(server)) as (user, _), gevent.Timeout(10):
+        user.client.connect()
+        sent_s = time.time() - 0.05
+        user.client.inbox.deliver(Push("", json.dumps({"trade": 1, "at": sent_s})), 40, False)
+    store = LatencyStore()
+    store.add(recorder.flush())
+    assert 0.045 < store.histogram("websocket trade").max_us / 1e6 < seen_s[0] - sent_s + 0.005
+
+
 def test_other_pushes_do_not_hide_the_interval_between_two_of_one_name(server: Server) -> None:
     class Unsubscribed(Subscriber):
         abstract = True

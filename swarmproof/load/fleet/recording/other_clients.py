@@ -99,7 +99,8 @@ class OthersRequests:
         if isinstance(start_time, Recorded):
             return
         took_ns = _ns(response_time, NS_PER_MS)
-        now_ns, greenlet = time.monotonic_ns(), getcurrent()
+        # The clocks are read together and in this order, so that a delay here cannot date a reply before it arrived.
+        wall_ns, now_ns, greenlet = time.time_ns(), time.monotonic_ns(), getcurrent()
         mark_reported(greenlet)
         handled = sys.exception()
         is_stopped = handled is not None and isinstance(handled, GreenletExit)
@@ -131,7 +132,7 @@ class OthersRequests:
             outcome = NO_RESPONSE if isinstance(response, _MAY_LACK_A_STATUS) and not response.status_code else OK
             if outcome == OK and response is not None and (destination := diversion_of(url, response)):
                 count_redirect(operation, destination, response, took_ns or 0)
-        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns), outcome)
+        record_request(operation, took_ns, _returned_ns(start_time, took_ns, now_ns, wall_ns), outcome)
 
 
 def _count_if_indirect(greenlet: Any) -> None:
@@ -269,12 +270,12 @@ def _was_recorded(operation: str, took_ns: int | None) -> bool:
     return newest is not None and newest[0] == operation and abs(newest[1] - (took_ns or 0)) <= _ROUNDING_NS
 
 
-def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int) -> int:
+def _returned_ns(start_time: Any, took_ns: int | None, now_ns: int, wall_ns: int) -> int:
     """Return when the reply arrived, on the monotonic clock. `start_time` is in seconds since the epoch."""
     start_ns = _ns(start_time, NS_PER_S)
     if start_ns is None or took_ns is None:
         return now_ns
-    ago_ns = time.time_ns() - start_ns - took_ns
+    ago_ns = wall_ns - start_ns - took_ns
     return now_ns - ago_ns if 0 <= ago_ns <= _MAX_EVENT_DELAY_NS else now_ns
 
 

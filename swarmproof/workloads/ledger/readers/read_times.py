@@ -62,7 +62,8 @@ def _on_request(request_type: Any = "", name: Any = "", response_time: Any = Non
         return
     done = _OF_GREENLET.setdefault(getcurrent(), _Requests())
     if is_reading or not done.has_read:
+        now_ns = time.monotonic_ns()  # before the wall clock, so that a delay between them cannot make the read later
         # With `catch_response`, the event comes later than the response.
         age_s = max(response_time / 1000, time.time() - (details.get("start_time") or float("inf")))
-        done.began_ns = max(0, time.monotonic_ns() - int(age_s * 1e9) - _ROUNDING_NS)
+        done.began_ns = max(0, now_ns - int(age_s * 1e9) - _ROUNDING_NS)
         done.name, done.has_read = f"{request_type} {str(name).partition('?')[0]}", is_reading

@@ -11,8 +11,10 @@ from typing import Any
 
 import numpy as np
 import pytest
+from gevent import getcurrent
 from locust import FastHttpUser, HttpUser
 from locust.env import Environment
+from requests import Response
 
 from swarmproof.judge import judge
 from swarmproof.load.fleet.recording.other_clients import OthersRequests, record_all_requests
@@ -100,6 +102,21 @@ def test_a_start_of_another_clock_does_not_move_a_request_to_another_year(hear: 
     hear(request_type="GET", name="/a", response_time=5, start_time=start_s)
     (second,) = recorded().seconds()
     assert abs(second - time.monotonic()) < 5
+
+
+def test_the_time_spent_on_an_event_does_not_move_its_reply(hear):
+    class SlowResponse(Response):
+        def __getattribute__(self, name):
+            time.sleep(0.01)
+            return super().__getattribute__(name)
+
+    response = SlowResponse()
+    response.status_code = 200
+    before_ns, start_s = time.monotonic_ns(), time.time()
+    time.sleep(0.005)
+    hear(request_type="GET", name="/a", response_time=2, start_time=start_s, response=response)
+    _, returned_ns = getcurrent().last_success
+    assert before_ns < returned_ns < time.monotonic_ns() - 10_000_000
 
 
 def test_a_scenario_that_records_by_itself_is_not_counted_twice(hear: Any) -> None:
