@@ -63,6 +63,7 @@ class Probe:
         app = self._environment.web_ui.app
         largest = max(Path(app.template_folder, "assets").iterdir(), key=lambda path: path.stat().st_size)
         values: dict[str, Any] = {"path": largest.name, "name": "page.charts.js", "fault_id": 1}
+        values["key"] = "swarmproof-percentiles"  # the largest tab
         paths = {
             rule.rule: url_for(rule.endpoint, **{name: values[name] for name in rule.arguments})
             for rule in app.url_map.iter_rules()

@@ -101,6 +101,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.is_exporting = False
         # Creates the run directory for a further test in the web UI; None without the web UI.
         self.next_run: Callable[[], RunDirectory] | None = None
+        #: Describes the faults of a test with the given run time, for the start form of the web UI.
+        self.planned_faults: Callable[[float | None], list[str]] = lambda _: []
         self.sampler = Sampler(lambda: bool(self.progress), say, self._nodes)
         self._records = run
         self._seed = seed
@@ -298,6 +300,8 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             if self.next_run is None:
                 raise ValueError("this supervisor supports only one run")
             return {"run": str(self.next_run().path.resolve())}
+        if command == "planned-faults":
+            return {"faults": self.planned_faults(float(request.get("run_time_s") or 0) or None)}
         if command == "down":
             self.ended.set()
             return {"stopping": str(self.run.path), "pid": os.getpid()}

@@ -9,7 +9,8 @@ import time
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, worst
-from swarmproof.faults.scheduling.schedule import build_schedule
+from swarmproof.faults.scheduling.announcement import announce
+from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.junit_file import WorstTest
@@ -17,6 +18,7 @@ from swarmproof.running.live import LiveProgress
 from swarmproof.running.performance_report import print_performance_report
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.main_job import leader_kills
+from swarmproof.running.plan.schema import Plan
 from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.session import LOOK_AGAIN_S, Session
 
@@ -40,6 +42,12 @@ class WebSession(Session):
         self._reported: RunDirectory | None = None
         self._judged = threading.Event()  # while it is set, only `next_run` changes the test's state
         self._supervisor.next_run = self.next_run
+        self._supervisor.planned_faults = self.planned_faults
+
+    def planned_faults(self, run_time_s: float | None) -> list[str]:
+        """Describe the faults that a test with this run time would get."""
+        schedule = self._fitted(run_time_s)[1] if self._fits_schedule else self._schedule
+        return announce(schedule, run_time_s)
 
     def next_run(self) -> RunDirectory:
         """Create the next test's run directory. Raises ValueError if the previous test is still being checked."""
@@ -93,16 +101,23 @@ class WebSession(Session):
 
     def _begin(self, start_ns: int) -> None:
         self._supervisor.stage = "loading"
-        if self._request.launch.is_main_job and self._supervisor.clusters:
+        if self._fits_schedule:
             self._fit_schedule(self._run)
         super()._begin(start_ns)
 
+    @property
+    def _fits_schedule(self) -> bool:
+        """Whether the faults depend on the run time, as the main job's kill of the leader does."""
+        return self._request.launch.is_main_job and bool(self._supervisor.clusters)
+
+    def _fitted(self, run_time_s: float | None) -> tuple[Plan, list[ScheduledFault]]:
+        faults = [FaultTable.model_validate(table) for table in leader_kills(run_time_s)]
+        plan = self._plan.model_copy(update={"fault": faults})
+        return plan, build_schedule(plan.faults(), plan.seed, run_time_s)
+
     def _fit_schedule(self, run: RunDirectory) -> None:
         """Schedule the main job's kill of the leader for the run time that was entered in the start form."""
-        run_time_s = read_run_info(run).load.run_time_s or None
-        faults = [FaultTable.model_validate(table) for table in leader_kills(run_time_s)]
-        self._plan = self._plan.model_copy(update={"fault": faults})
-        self._schedule = build_schedule(self._plan.faults(), self._plan.seed, run_time_s)
+        self._plan, self._schedule = self._fitted(read_run_info(run).load.run_time_s or None)
         facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._supervisor.targets)
         info = RunInfo.from_json(facts)
         self.note(RunInfo(plan=info.plan, planned_faults=info.planned_faults, schedule=info.schedule).to_json())

@@ -113,7 +113,8 @@ heal = "true -H 'X-Api-Key: Canary7heal'"
 PAGES = (
     *("", "stats/requests", "stats/requests/csv", "stats/failures/csv", "stats/report", "exceptions", "exceptions/csv"),
     *("logs", "tasks", "metrics", "swarmproof/live", "swarmproof/percentiles.csv", "swarmproof/report"),
-    "swarmproof/form",
+    *("swarmproof/form", "swarmproof/planned-faults", "swarmproof/chart-faults"),
+    *(f"swarmproof/tabs/swarmproof-{tab}" for tab in ("percentiles", "faults", "verdict")),
 )
 
 

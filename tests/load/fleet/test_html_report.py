@@ -22,17 +22,18 @@ def test_locusts_report_of_a_run_has_our_percentiles(tmp_path: Path) -> None:
     assert done.exit_code == 0, done.log
     page = report.read_text()
     assert page.count('<div id="root"></div>') == 1
-    assert page.index('<div id="root"></div>') < page.index("Response time: from when the request was due")
+    assert page.index('<div id="root"></div>') < page.index("<h2>Response times</h2>")
     assert "<td>envelope echo</td>" in page
-    assert "<th>p99.99</th>" in page
-    assert "`swarmproof check" in page
+    assert ">p50</button>" in page
+    assert "<code>swarmproof check" in page
     assert "missing from the HTML report" not in done.log
 
 
 @pytest.mark.further
 def test_faults_and_verdict_are_told_when_there_are_any(valid: RunDirectory) -> None:
     text = locust_sections(LatencyStore.load(valid), valid, "dark")
-    assert "leader n1 killed at 4.0 s; n2 leads term 2 after 0.41 s" in text
+    assert ">4.0\u00a0s</td><td>kill</td><td>n1</td>" in text
+    assert ">0.41 s</td>" in text
     assert "VALID: linearizable" in text
     assert "#121212" in text
 
@@ -41,7 +42,9 @@ def test_faults_and_verdict_are_told_when_there_are_any(valid: RunDirectory) -> 
 def test_names_of_others_stay_text(tmp_path: Path) -> None:
     run = made.valid_run(tmp_path)
     append_fault(run, FaultRecord(9, "kill", "<script>", chosen="<script>", requested_ns=time.monotonic_ns()))
-    assert "<script>" not in locust_sections(LatencyStore.load(run), run, "light")
+    text = locust_sections(LatencyStore.load(run), run, "light")
+    assert "<td>&lt;script&gt;</td>" in text
+    assert text.count("<script>") == 1  # it sorts the tables
 
 
 @pytest.mark.extended

@@ -1,6 +1,5 @@
 """A read-only view of the current run for the web UI. It only caches, so a page opened late misses nothing."""
 
-import csv
 import time
 from collections import Counter
 from dataclasses import dataclass
@@ -39,6 +38,7 @@ from swarmproof.records.run_directory import (
 from swarmproof.report import summary
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
+from swarmproof.report.pages.locust_tables import outages_by_fault
 from swarmproof.report.topics.failures import Failure, failures_from, request_errors
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
@@ -274,7 +274,7 @@ class Live:
 
     def outages(self) -> dict[int, dict[str, str]]:
         """outages.csv by the id of the fault; {} before the run has been judged."""
-        return self._files.read(self.run, OUTAGES_CSV, _read_outages) if self.run else {}
+        return self._files.read(self.run, OUTAGES_CSV, outages_by_fault) if self.run else {}
 
     def leaders(self) -> list[Leader]:
         """Every change of leader that the supervisor saw."""
@@ -333,6 +333,13 @@ class Live:
         phase = mapping(self.status().reply).get("phase") if self.is_loading else None
         return CurrentPhase.from_json(phase).describe() if phase else ""
 
+    def planned_faults(self, run_time_s: float | None) -> list[str]:
+        """Describe the faults that the supervisor would inject into a test of this length; [] without one."""
+        if (run := self.supervisor_run) is None or self.status().reply is None:
+            return []
+        reply = ask(run, {"command": "planned-faults", "run_time_s": run_time_s}, STATUS_WITHIN_S)
+        return list(map(str, reply.get("faults") or ()))
+
     def command(self, request: dict[str, Any]) -> Reply:
         """Send a request to the supervisor and return its reply. Raises ControlError with a message for the user."""
         run = self.supervisor_run
@@ -340,11 +347,3 @@ class Live:
             raise ControlError(NO_SUPERVISOR)
         self._status_at = float("-inf")
         return ask(run, request)
-
-
-def _read_outages(run: RunDirectory) -> dict[int, dict[str, str]]:
-    try:
-        with run.file(OUTAGES_CSV).open(encoding="utf-8", newline="") as file:
-            return {int(row["id"]): row for row in csv.DictReader(file)}
-    except (OSError, ValueError, KeyError, TypeError):
-        return {}

@@ -60,6 +60,30 @@
     return element("div", { className: "swarmproof-classes" }, element("dl", {}, ...rows), element("p", {}, note));
   }
 
+  // The main job's kill moves with the run time, so the list is fetched again whenever that changes.
+  function plannedFaults(runTime) {
+    const box = element("div", { className: "swarmproof-planned", role: "note", hidden: true });
+    let asked = null;
+    async function ask() {
+      const text = runTime && !runTime.disabled ? runTime.value : "";
+      if (text === asked) return;
+      asked = text;
+      let faults;
+      try {
+        ({ faults } = await (await fetch(`./swarmproof/planned-faults?run_time=${encodeURIComponent(text)}`, { cache: "no-store" })).json());
+      } catch {
+        faults = ["The list could not be loaded. Reload the page to see it."];
+      }
+      if (text !== asked || !faults) return;
+      box.hidden = !faults.length;
+      box.replaceChildren(element("b", {}, faults.length > 1 ? "Planned faults" : "Planned fault"),
+        element("ul", {}, ...faults.map((line) => element("li", {}, line))));
+    }
+    for (const event of ["input", "change"]) runTime?.addEventListener(event, ask);
+    ask();
+    return box;
+  }
+
   // React ignores an assignment to `value` that goes through its own setter.
   function enter(input, text) {
     Object.getOwnPropertyDescriptor(Object.getPrototypeOf(input), "value").set.call(input, text);
@@ -105,6 +129,7 @@
     }
     list.classList.toggle("without-host", layout.is_host_unused);
     box.append(...startFields(layout));
+    list.prepend(plannedFaults(form.elements.runTime));
     if (!form.closest("main")) restoreLoad(form, layout.load, touched); // New, which is a dialog
   }
 

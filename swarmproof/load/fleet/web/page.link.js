@@ -1,15 +1,10 @@
-// In Locust's own page: a bar with the link to the live page and the state of the test. Locust's tables stop updating when
-// the load ends, which is before the verdict, so the page is reloaded if one of our tabs is open then.
+// In Locust's own page: a bar with the link to the live page and the state of the test.
 "use strict";
 
 (() => {
   const EVERY_MS = 2000;
-  const LEFT_WITHIN_MS = 10000;
   const bar = document.getElementById("swarmproof-bar"), [link, reason] = bar.children;
   let before = null;
-  let stale = false; // this page was drawn before the verdict
-  let leftAt = -Infinity; // somebody has followed a link: a reload would bring them back
-  addEventListener("beforeunload", () => { leftAt = performance.now(); });
 
   // The live page's "New test" opens the form, and a start leads back there.
   const isFromLivePage = location.hash === "#new";
@@ -17,15 +12,19 @@
   if (isFromLivePage) history.replaceState(null, "", location.pathname + location.search);
   addEventListener("submit", () => { isSubmitted = true; }, true);
 
-  // Statistics that a start has overtaken still say "ready". Locust would bring its form back, and stop asking.
+  // Locust stops asking for statistics once they say that no test is running, so two kinds of them are fetched again.
+  // Those that a start has overtaken still say "ready", and would bring the form back. Those of a test that is stopping
+  // would leave the page without the last figures and the button New.
   const plainFetch = fetch;
   let starts = 0;
   window.fetch = async (request, ...options) => {
     const startsBefore = starts, answer = await plainFetch(request, ...options);
     if (answer.url.endsWith("/swarm")) starts += 1;
     if (!answer.url.endsWith("/stats/requests")) return answer;
-    await answer.clone().blob();
-    return starts === startsBefore ? answer : fetch(request, ...options);
+    const { state } = await answer.clone().json().catch(() => ({}));
+    const isStopping = state === "cleanup" || state === "stopping";
+    if (isStopping) await new Promise((resolve) => setTimeout(resolve, EVERY_MS / 2));
+    return starts === startsBefore && !isStopping ? answer : fetch(request, ...options);
   };
 
   new MutationObserver((_, observer) => {
@@ -51,11 +50,6 @@
         isSubmitted = false;
         link.click();
       }
-      const ours = (new URLSearchParams(location.search).get("tab") || "").startsWith("swarmproof-");
-      const busy = document.forms.length || performance.now() - leftAt < LEFT_WITHIN_MS;
-      if (!now.final) stale = false;
-      else if (before && !before.final) stale = true;
-      if (stale && ours && !busy) location.reload();
       before = now;
     } catch {
       before = null;

@@ -14,6 +14,7 @@ from typing import Any, Final
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 from locust.html import DEFAULT_BUILD_PATH
+from locust.util.timespan import parse_timespan
 
 from swarmproof.core.yielding import give_way
 from swarmproof.load.fleet.monitoring.live_run import Live
@@ -22,6 +23,7 @@ from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.web import login
 from swarmproof.load.fleet.web.form_fields import describe_form, form_actions
 from swarmproof.load.fleet.web.form_values import StartForm
+from swarmproof.load.fleet.web.panels import PANELS, chart_faults
 from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
@@ -36,7 +38,8 @@ from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
 from swarmproof.records.run_directory import REPORT_HTML
-from swarmproof.report.pages.page import TEMPLATES
+from swarmproof.report.pages.locust_sections import tables_html
+from swarmproof.report.pages.page import TEMPLATES, render
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
@@ -57,7 +60,10 @@ ASSETS: Final = {
     "page.form.js": "text/javascript",
     "page.link.js": "text/javascript",
     "page.services.js": "text/javascript",
+    "page.tabs.js": "text/javascript",
 }
+#: These are among the report's templates, since Locust's HTML report has them too.
+_TABLE_ASSETS: Final = {"locust_tables.css": "text/css", "locust_tables.js": "text/javascript"}
 
 #: What the form offers; everything else of the catalogue is for `swarmproof fault`.
 KINDS: Final = ("kill", "pause", "partition", "rolling-restart", "signal", "term", "kill-child", "link", "disconnect")
@@ -75,7 +81,13 @@ _BAR: Final = (
     '<div id="swarmproof-bar"><a href="./swarmproof" id="swarmproof-link">Live page</a><span></span></div>'
     '<script src="./swarmproof/asset/page.link.js"></script>'
 )
-_FORM: Final = '<script src="./swarmproof/asset/page.form.js"></script>'
+#: A custom UI keeps its form and its tabs.
+_FORM_AND_TABS: Final = (
+    '<link rel="stylesheet" href="./swarmproof/asset/locust_tables.css">'
+    '<script src="./swarmproof/asset/locust_tables.js"></script>'
+    '<script src="./swarmproof/asset/page.tabs.js"></script>'
+    '<script src="./swarmproof/asset/page.form.js"></script>'
+)
 
 _STATISTICS: Final = "locust.request_stats"
 #: Locust's views that can be interrupted, because they pass over copies of its tables.
@@ -130,8 +142,8 @@ def attach(environment: Any, live: Live) -> None:
         if request.endpoint == _STATISTICS and response.is_json:
             return _with_tabs(response, live)
         if request.endpoint == "locust.index" and response.status_code == 200:
-            form = _FORM if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""  # a custom UI keeps its form
-            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{form}</body>"))
+            scripts = _FORM_AND_TABS if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""
+            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{scripts}</body>"))
             return _fresh(response)  # the browser's Back button would show an earlier state
         return response
 
@@ -139,8 +151,7 @@ def attach(environment: Any, live: Live) -> None:
 def _prepare_for_load(app: Any, runner: Any) -> None:
     """Do now what the first requests would do, and let our parts of Locust's reports run in slices."""
     form_actions()
-    import_module("swarmproof.report.pages.locust_sections")
-    for name in ("locust.html", "macros.html"):
+    for name in ("locust.html", "locust_tables.html", *_TABLE_ASSETS):
         TEMPLATES.get_template(name)
     compile_report_once()
     app.json.compact = True  # Locust's debug mode would indent, for which Python has no fast encoder
@@ -175,6 +186,8 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
 
     @route("/swarmproof/asset/<name>")
     def asset(name: str) -> Response:
+        if name in _TABLE_ASSETS:
+            return _fresh(Response(render(name), mimetype=_TABLE_ASSETS[name]))
         if name not in ASSETS:
             raise BadRequest("there is no such file", 404)
         return _asset(name, ASSETS[name])
@@ -190,6 +203,25 @@ def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
     @route("/swarmproof/form")
     def form() -> Response:
         return _fresh(jsonify(describe_form(environment)))
+
+    @route("/swarmproof/planned-faults")
+    def planned_faults() -> Response:
+        text = request.args.get("run_time", "")
+        try:
+            run_time_s = parse_timespan(text) if text else None
+        except ValueError:  # the user is still typing, and a start would be refused
+            return _fresh(jsonify({"faults": None}))
+        return _fresh(jsonify({"faults": live.planned_faults(run_time_s)}))
+
+    @route("/swarmproof/tabs/<key>")
+    def tab(key: str) -> Response:
+        if key not in PANELS:
+            raise BadRequest("there is no such tab", 404)
+        return _fresh(jsonify({"html": tables_html(PANELS[key](live))}))
+
+    @route("/swarmproof/chart-faults")
+    def faults_of_charts() -> Response:
+        return _fresh(jsonify(chart_faults(live)))
 
     @route("/swarmproof/examples")
     def examples() -> Response:

@@ -1,19 +1,18 @@
-"""The tabs in Locust's own page: Percentiles, Faults, Verdict. Locust gives a tab one table, so each is one table.
+"""Our tabs as the rows of `extended_stats` in `/stats/requests`, for scripts, percentiles.csv and custom web UIs.
 
-Locust's page turns the keys of columns and rows into camel case and sorts rows by a column `name` if they have one;
-the keys here are plain words, so that neither changes anything.
+Locust's default page shows the tables of `panels` instead. A page turns the keys of columns and rows into camel case
+and sorts rows by a column `name` if they have one; the keys here are plain words, so that neither changes anything.
 """
 
-import contextlib
 from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.recovery import bound_of
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, why_no_run
 from swarmproof.records.measurements.latency import Summary
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.report.pages.locust_tables import bounds_of, figures_of, observed
 
 Row = dict[str, Any]
 
@@ -103,7 +102,7 @@ def percentile_rows(live: Live) -> list[Row]:
 
 
 def fault_rows(live: Live) -> list[Row]:
-    """First who leads and how each process is, then the faults, the newest first."""
+    """First the faults, the newest first, then who leads and how each process is."""
     status = live.status()
     rows = [
         {
@@ -121,9 +120,8 @@ def fault_rows(live: Live) -> list[Row]:
         text = f"{found[0]} leads term {found[1]}" if found else f"{cluster} has no leader"
         rows.insert(0, {"at": "now", "what": "leader", "target": found[0] if found else "", "seen": text})
     outages = live.outages()
-    rows += [_fault(live, fault, outages.get(fault.id, {})) for fault in interruptible(reversed(live.faults()))]
-    if not live.faults():
-        rows.append({"at": "", "what": "no fault injected yet", "target": "", "seen": ""})
+    faults = [_fault(live, fault, outages.get(fault.id, {})) for fault in interruptible(reversed(live.faults()))]
+    rows[:0] = faults or [{"what": "no fault injected yet"}]
     empty = dict.fromkeys(COLUMNS[FAULTS], "")
     return [empty | row for row in rows]
 
@@ -139,33 +137,13 @@ def verdict_rows(live: Live) -> list[Row]:
     return rows
 
 
-def figures_of(fault: FaultRecord, outage: dict[str, str]) -> dict[str, float | None]:
-    """Seconds from the injection: what the supervisor timed, and what the history showed once the run was over."""
-    found: dict[str, float | None] = {}
-    for name in ("detection_s", "new_leader_s", "first_ack_s", "back_to_baseline_s"):
-        found[name] = fault.figures.get(name)
-        if found[name] is None:
-            with contextlib.suppress(ValueError):
-                found[name] = float(outage.get(name) or "")
-    injected_ns = fault.effect_ns or fault.requested_ns
-    found["healed_s"] = (fault.healed_ns - injected_ns) / 1e9 if fault.healed_ns is not None else None
-    return found
-
-
-def bounds_of(fault: FaultRecord, outage: dict[str, str]) -> dict[str, str]:
-    """`≤ ` by name of those figures that are only known by whole seconds."""
-    names = (name for name in ("detection_s", "back_to_baseline_s") if fault.figures.get(name) is None)
-    return {name: bound for name in names if (bound := bound_of(name, outage.get("source")))}
-
-
 def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> Row:
     figures, bounds = figures_of(fault, outage), bounds_of(fault, outage)
-    seen = fault.observed if fault.took_effect else f"did not take effect: {fault.error or fault.observed}"
     return {
         "at": _seconds(live.elapsed_s(fault.effect_ns or fault.requested_ns)),
         "what": fault.kind,
         "target": fault.chosen or fault.target,
-        "seen": seen,
+        "seen": observed(fault),
         "detection": _seconds(figures["detection_s"], bounds.get("detection_s", "")),
         "leader": _seconds(figures["new_leader_s"]),
         "ack": _seconds(figures["first_ack_s"]),

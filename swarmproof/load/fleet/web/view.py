@@ -11,11 +11,11 @@ from swarmproof.judge.outages.periods import Period
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, verdict_class
-from swarmproof.load.fleet.web.tabs import bounds_of, figures_of
 from swarmproof.records.measurements.metrics import BUILT_IN
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.pages.locust_tables import bounds_of, figures_of, is_pending
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.generator import backlog_text
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
@@ -175,7 +175,7 @@ def _fault(live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[
         "at": round(begin, 2),
         "until": round(live.elapsed_s(fault.healed_ns), 2) if fault.healed_ns is not None else None,
         "took_effect": fault.took_effect,
-        "pending": fault.effect_ns is None and fault.healed_ns is None and not fault.error,
+        "pending": is_pending(fault),
         "outages": beside_stalls(bands, stalls),
         "seen": fault.observed,
         "error": fault.error,

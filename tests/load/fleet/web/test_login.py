@@ -59,7 +59,10 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         chromium(tmp_path / "profile", color_scheme="dark") as browser,
         web_ui(tmp_path, "--web-login", "-u", "2", "-r", "2", "--run-dir", "mine", **login) as address,
     ):
-        for path in ("", "/live", "/form", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"):
+        for path in (
+            *("", "/live", "/form", "/report", "/percentiles.csv", "/standing", "/logs/1", "/asset/page.js"),
+            *("/tabs/swarmproof-faults", "/planned-faults", "/chart-faults"),
+        ):
             assert status_of(f"{address}/swarmproof{path}") == 302, path
         assert status_of(f"{address}/swarmproof/act", b"{}", **{"X-Swarmproof": "1"}) == 302
         assert status_of(address.removesuffix(BASE) + "/swarmproof") == 404
@@ -84,7 +87,7 @@ def test_login_base_path_and_a_run_without_a_supervisor(tmp_path: Path) -> None:
         page.get_by_label("Threshold").fill("p99{clock tick}<5s; rate>1000000")
         page.get_by_role("button", name="Start").click()
         page.get_by_role("tab", name="Faults").click()
-        expect(page.get_by_role("cell", name="no fault injected yet")).to_be_visible()
+        expect(page.get_by_text("No fault has been injected")).to_be_visible()
         page.get_by_role("link", name="Live page").click()
         page.locator("#response path.p50").wait_for(state="attached")
         assert page.get_by_role("button", name="Kill").is_hidden()

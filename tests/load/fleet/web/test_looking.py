@@ -87,6 +87,17 @@ def test_statistics_from_before_the_start_do_not_bring_the_form_back(ui: Any, tm
         expect(page.get_by_role("cell", name="GET", exact=True)).to_be_visible()
 
 
+@pytest.mark.extended
+def test_statistics_of_a_stopping_test_do_not_freeze_the_page(ui: Any, tmp_path: Path) -> None:
+    statistics, states = ui.send("GET", "/stats/requests"), ["stopped", "stopping", "cleanup"]
+    with chromium(tmp_path / "profile") as browser:
+        page = browser.page()
+        page.route("**/stats/requests", lambda route: route.fulfill(json=statistics.json() | {"state": states.pop()}))
+        page.goto(ui.origin)
+        expect(page.get_by_role("button", name="New")).to_be_visible()
+        assert states == []
+
+
 def open_tabs_and_edit(page: Page) -> None:
     expect(page.get_by_role("cell", name="Aggregated")).to_be_visible()
     tabs = page.get_by_role("tab")
@@ -146,6 +157,9 @@ def test_the_main_job_is_valid_while_every_tab_and_dialog_is_opened(tmp_path: Pa
         wait_until(lambda: answers(address), "the web UI", WITHIN_S)
         page = browser.page()
         page.goto(address)
+        for run_time, due in (("50s", "at 20 s"), ("", "at 10 s")):
+            page.get_by_label("Run time").fill(run_time)
+            expect(page.get_by_role("note")).to_contain_text(f"kill leader {due}")
         page.get_by_text("More options").click()
         page.get_by_role("button", name="Start").click()
         open_tabs_and_edit(page)
@@ -156,6 +170,8 @@ def test_the_main_job_is_valid_while_every_tab_and_dialog_is_opened(tmp_path: Pa
         page.get_by_role("button", name="Stop").click()
         expect(page.get_by_role("link", name="Report")).to_be_visible(timeout=WITHIN_S * 1000)
         keep(page, "looking-verdict")
+        page.goto(f"{address}/?tab=charts")
+        expect(page.locator(".chart-faults")).to_contain_text(f"kill {read_faults(run)[0].chosen} at ")
         assert browser.complaints == []
         page.close()
         verdict = run.read_json(VERDICT_JSON)

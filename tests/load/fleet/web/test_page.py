@@ -42,6 +42,7 @@ class Story:
     """What was seen on the way."""
 
     fields: list[str] = field(default_factory=list)
+    planned: dict[str, Any] = field(default_factory=dict)
     percentiles: str = ""
     faults_tab: str = ""
     verdict_tab: str = ""
@@ -64,7 +65,6 @@ class Story:
     foreign: tuple[int, dict[str, str]] = (0, {})
     judged: dict[str, Any] = field(default_factory=dict)
     report: str = ""
-    stayed: bool = False
     second: dict[str, Any] = field(default_factory=dict)
     complaints: list[str] = field(default_factory=list)
     code: int = -1
@@ -112,7 +112,6 @@ def story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
             lose_the_server(browser.page(watched=False), address, seen)
             press_at_once(address, seen)
             stop_and_read_the_report(page, address, seen)
-            leave_while_the_verdict_comes(browser.page(), address, seen)
             start_again(page, address, seen)
             seen.complaints = browser.complaints
             command.signal(signal.SIGINT)
@@ -137,8 +136,11 @@ def answers(address: str) -> bool:
 
 def start_from_the_form(page: Page, address: str, seen: Story) -> None:
     seen.before = live(address)
-    page.goto(address)
+    with page.expect_response("**/swarmproof/planned-faults*") as planned:
+        page.goto(address)
+    seen.planned = planned.value.json()
     page.get_by_text("More options").click()
+    expect(page.get_by_role("note")).to_be_hidden()
     expect(page.get_by_label("Stale Reads")).to_be_visible()
     seen.fields = [label for label in page.locator("label").all_inner_texts() if label]
     keep(page, "start-form")
@@ -149,7 +151,7 @@ def start_from_the_form(page: Page, address: str, seen: Story) -> None:
 def watch_the_tab(page: Page, seen: Story) -> None:
     page.get_by_role("tab", name="Percentiles").click()
     expect(page.get_by_role("cell", name="kv append").first).to_be_visible(timeout=WITHIN_MS)
-    seen.percentiles = page.get_by_role("table").inner_text()
+    seen.percentiles = page.get_by_role("table", name="Response times").inner_text()
     keep(page, "tab-percentiles")
 
 
@@ -209,7 +211,7 @@ def look_closely(page: Page, seen: Story) -> None:
     page.get_by_role("link", name="Locust").click()
     page.get_by_role("tab", name="Faults").click()
     expect(page.get_by_role("cell", name="kill", exact=True).first).to_be_visible(timeout=WITHIN_MS)
-    seen.faults_tab = page.get_by_role("table").inner_text()
+    seen.faults_tab = page.locator("#swarmproof-panel").inner_text()
     keep(page, "tab-faults")
 
 
@@ -254,28 +256,14 @@ def stop_and_read_the_report(page: Page, address: str, seen: Story) -> None:
     seen.judged = live(address)
     page.get_by_role("tab", name="Verdict").click()
     expect(page.get_by_role("cell", name="linearizability")).to_be_visible(timeout=WITHIN_MS)
-    wait_until(lambda: "VERDICT\tVALID" in page.get_by_role("table").inner_text(), "the verdict in the tab")
-    seen.verdict_tab = page.get_by_role("table").inner_text()
+    expect(page.get_by_role("cell", name="VALID", exact=True)).to_be_visible(timeout=WITHIN_MS)
+    seen.verdict_tab = page.locator("#swarmproof-panel").inner_text()
     keep(page, "tab-verdict")
     page.get_by_role("link", name="Live page").click()
     page.get_by_role("link", name="Report").click()
     page.wait_for_load_state()
     seen.report = page.locator("body").inner_text()
     keep(page, "report")
-
-
-def leave_while_the_verdict_comes(page: Page, address: str, seen: Story) -> None:
-    final = False
-    page.route("**/swarmproof/standing", lambda route: route.fulfill(json={"verdict": "valid", "final": final}))
-    page.goto(f"{address}/?tab=swarmproof-verdict")
-    expect(page.get_by_role("link", name="Live page")).to_have_text("Live page: valid")
-    page.evaluate("window.loaded_once = true; dispatchEvent(new Event('beforeunload'))")  # a link was followed
-    final = True
-    for _ in range(2):
-        with page.expect_response("**/swarmproof/standing"):
-            pass
-    seen.stayed = bool(page.evaluate("window.loaded_once"))
-    page.close()
 
 
 def start_again(page: Page, address: str, seen: Story) -> None:
@@ -302,12 +290,13 @@ def test_the_start_form_has_all_options_but_the_supervisors(story: Story) -> Non
     assert "Run dir" not in ours  # the supervisor has told where the records go
 
 
-def test_the_percentiles_tab_has_response_and_service_time_in_microseconds(story: Story) -> None:
-    assert "p99.99 (µs)" in story.percentiles
-    row = re.search(r"kv append\tresponse\t(.*)", story.percentiles)
-    assert row
-    assert int(row[1].split("\t")[4]) > 100  # a commit takes longer than a tenth of a millisecond
-    assert "kv append\tservice" in story.percentiles
+def test_a_plan_without_faults_announces_none(story: Story) -> None:
+    assert story.planned == {"faults": []}
+
+
+def test_the_percentiles_tab_has_one_row_for_an_operation_with_units(story: Story) -> None:
+    (row,) = re.findall(r"kv append\t(.*)", story.percentiles)
+    assert re.fullmatch(r"[\d.]+(us|ms|s)", row.split("\t")[-1])
 
 
 def test_killing_asks_first_and_escape_is_no(story: Story) -> None:
@@ -327,9 +316,9 @@ def test_the_chart_shows_the_fault_as_a_band_and_the_leaders_as_a_ribbon(story: 
     assert len(set(leaders)) >= 2
 
 
-def test_the_faults_tab_has_nodes_leader_and_availability(story: Story) -> None:
-    assert re.search(r"now\tleader\tn\d\tn\d leads term \d", story.faults_tab)
-    assert re.search(r"now\traft\tn1\t(leader|follower)? ?.*(running|exited)", story.faults_tab)
+def test_the_faults_tab_begins_with_the_faults_and_has_the_nodes(story: Story) -> None:
+    assert story.faults_tab.index("SIGKILL") < story.faults_tab.index("Nodes")
+    assert re.search(r"n\d\traft\tleader\t\d+\trunning", story.faults_tab)
     killed = re.search(r"\d\ss\tkill\tn\d\t.*SIGKILL.*", story.faults_tab)
     assert killed
     assert len(re.findall(r"\d\.\d\d\ss\b", killed[0])) >= 2  # new leader, first acknowledged write
@@ -396,15 +385,10 @@ def test_a_page_of_another_site_cannot_break_anything(story: Story) -> None:
 
 def test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened(story: Story) -> None:
     assert story.judged["standing"]["verdict"] == "valid"
-    assert "VERDICT\tVALID" in story.verdict_tab
+    assert "Verdict\tVALID" in story.verdict_tab
     assert re.search(r"linearizability\tvalid\tlinearizable: ", story.verdict_tab)
     assert "VALID" in story.report
     assert "Three nodes under the web UI" in story.report
-
-
-def test_a_page_that_is_being_left_is_not_loaded_again(story: Story) -> None:
-    """Locust's page loads itself again when the verdict has come: whoever follows a link just then would stay."""
-    assert story.stayed
 
 
 def test_the_next_test_has_a_run_directory_and_a_verdict_of_its_own(story: Story) -> None:
