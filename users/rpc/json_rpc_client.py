@@ -19,7 +19,7 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
-from swarmproof.protocols.calls.messages import Reply
+from swarmproof.protocols.calls.messages import ReceivedReply, Reply
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, SAMPLE, SAMPLED_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
@@ -44,7 +44,7 @@ class JsonCallClient(MethodClient):
         has_hooks = self._has_check or self.connector.has_leader_hint or Rehearsal.journal is not None
         self.has_fast_path = is_batched and not has_hooks and self.recording.breaker is None
         #: The type of a well-formed reply that is no error.
-        self._result_class: type[Any] = Reply
+        self._result_class: type[Any] = ReceivedReply
 
     def _encode_call(self, request_id: int, method: str, params: Any) -> tuple[Any, bytes]:
         """Return the id as in the reply, and the text. Raises TypeError, ValueError or LocalProtocolError."""
@@ -171,7 +171,9 @@ class JsonRpcSession(WebSocketRpcSession):
                 message = loads(text)
             request_id = message["id"]
             if "error" not in message and type(request_id) is int:
-                return _new_tuple(Reply, (request_id, message["result"]))
+                reply = _new_tuple(ReceivedReply, (request_id, message["result"]))
+                reply.received_message = text
+                return reply
         except (ValueError, LookupError, TypeError, RecursionError):
             pass
         return None

@@ -8,7 +8,7 @@ from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.framing import Framing
-from swarmproof.protocols.calls.messages import Message, as_bytes
+from swarmproof.protocols.calls.messages import Message, as_bytes, with_received
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS
@@ -46,7 +46,8 @@ class _DecodingSession(Session):
             return None
         if self.codec.finished and not self.finished:
             self.finished = servers_words(self.codec.finished)
-        return message
+        # Secrets can be hidden only in text, so the codec decides how a binary message is shown.
+        return with_received(message, data) if is_text else message
 
     def pack(self, message: bytes | list[bytes]) -> bytes:
         """Return the bytes that carry a result of `MessageCodec.encode`."""

@@ -162,7 +162,10 @@ class WebSocketRpcClient(JsonCallClient):
             cast(RpcSession, self.connection.session).lacks_methods |= reply.error["code"] == METHOD_NOT_FOUND
             return _server_error(reply.error)
         wrong = wrong_result(name, params, reply.result)
-        return self._violation(PAYLOAD, name, dump_json(params), as_bytes(answer.text), wrong)
+        # The params are the expected result only for `echo`.
+        return self._violation(
+            PAYLOAD, name, dump_json(params) if name == "echo" else b"", as_bytes(answer.text), wrong
+        )
 
     def _check_result(self, name: str, answer: Any, sent: Any, expect: Any) -> RequestFailure | None:
         if isinstance(answer, RpcAnswer):

@@ -7,7 +7,7 @@ from websockets.frames import CloseCode
 
 from swarmproof.load.connections import request_ids
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
+from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, with_received
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 from swarmproof.protocols.tool_call import (
@@ -59,6 +59,11 @@ class ToolAnswer(NamedTuple):
     fault: RemoteProtocolError | None
     gathered: Gathered | None
     text: str | bytes
+
+    @property
+    def received_message(self) -> str | bytes:
+        """The message as it arrived, under the name that it has in a `ReceivedReply`."""
+        return self.text
 
 
 class ToolSession(WebSocketSession):
@@ -143,7 +148,9 @@ class ToolSession(WebSocketSession):
             return None
         request_id = message.request_id
         if request_id is None and self.names_requests and isinstance(message, Refused):
-            return ErrorReply(None, message.error.message, message.error.code, message.error.details)
+            return with_received(
+                ErrorReply(None, message.error.message, message.error.code, message.error.details), text
+            )
         return ToolAnswer(request_id, message, None, self._gathered.pop(request_id or "", None), text)
 
     def _read_extended(self, text: str, fault: RemoteProtocolError) -> ServerMessage | ToolAnswer | Push:

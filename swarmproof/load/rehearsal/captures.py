@@ -128,7 +128,8 @@ class Capture:
         exchange, traffic, unread = self.raw.redacted(credentials, is_detailed=True), self.traffic, []
         if self.is_login:
             tokens = self.raw.possible_tokens(DETAILED_CHARS)
-            exchange = replace(exchange, reply=safe_text(exchange.reply, DETAILED_CHARS, tokens))
+            reply, content = (safe_text(text, DETAILED_CHARS, tokens) for text in (exchange.reply, exchange.content))
+            exchange = replace(exchange, reply=reply, content=content)
         is_unanswered = bool(exchange.error) and not (exchange.reply or exchange.status)
         if is_handshake := bool(traffic.opening or traffic.greeting) and not self.has_failed_setup:
             head, _, rest = bytes(traffic.greeting).partition(b"\r\n\r\n")

@@ -12,13 +12,15 @@ No error code is a refusal by default: even "method not found" may come from a g
 
 import struct
 from collections.abc import Callable
-from dataclasses import KW_ONLY, dataclass
-from typing import Any, ClassVar, Final, NamedTuple
+from dataclasses import KW_ONLY, dataclass, field
+from typing import Any, ClassVar, Final, NamedTuple, TypeVar
 
 #: What a codec raises on bytes that it does not expect. Anything else is a mistake in the codec itself.
 UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
 #: The `request_id` of a push, which equals that of no request.
 NO_REQUEST: Final = object()
+
+_Decoded = TypeVar("_Decoded")
 
 
 class Reply(NamedTuple):
@@ -30,6 +32,13 @@ class Reply(NamedTuple):
 
     request_id: Any
     payload: Any
+
+
+class ReceivedReply(Reply):
+    """A `Reply` that keeps the server's whole message, for examples of failures and `swarmproof try`."""
+
+    #: The text as it arrived, or the decoded form of a binary message.
+    received_message: Any
 
 
 @dataclass(slots=True)
@@ -44,6 +53,8 @@ class ErrorReply:
     code: int | str | None = None
     #: Any details of the error.
     payload: Any = None
+    # Set by `with_received`.
+    received_message: Any = field(default=None, init=False, repr=False, compare=False)
 
 
 @dataclass(slots=True)
@@ -77,6 +88,14 @@ class StreamEnd(Push):
 
 
 Message = Reply | ErrorReply | Push
+
+
+def with_received(message: _Decoded, received: Any) -> _Decoded:
+    """Return a reply or an error that also has the whole message from which it was read. Others are unchanged."""
+    kept: Any = tuple.__new__(ReceivedReply, message) if type(message) is Reply else message
+    if kept is not message or isinstance(message, ErrorReply):
+        kept.received_message = received
+    return kept  # type: ignore[no-any-return]
 
 
 def is_error_without_id(message: Any) -> bool:

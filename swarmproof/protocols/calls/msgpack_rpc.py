@@ -12,7 +12,7 @@ from typing import Any, Final, NoReturn
 import msgpack
 
 from swarmproof.protocols.calls.codec import MessageCodec
-from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, error_reply
+from swarmproof.protocols.calls.messages import ErrorReply, Message, Push, Reply, error_reply, with_received
 from swarmproof.protocols.errors import RemoteProtocolError
 
 
@@ -50,6 +50,9 @@ class MsgpackRpcCodec(MessageCodec):
                 )
         except (ValueError, TypeError, RecursionError) as error:
             raise RemoteProtocolError("the message is not MessagePack", repr(error)) from None
+        return with_received(self._read(message), message)
+
+    def _read(self, message: Any) -> Message:
         match message:
             case [1, int(request_id), None, result]:
                 return Reply(request_id, result)

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.protocols.calls.codec import parse_json
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
-from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, error_reply
+from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, error_reply, with_received
 from swarmproof.protocols.errors import LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS
 from swarmproof.protocols.rpc import (
@@ -48,6 +48,11 @@ class RpcAnswer(NamedTuple):
     def payload(self) -> Any:
         """The result, under the name that it has in the replies of all dialects."""
         return None if self.reply is None else self.reply.result
+
+    @property
+    def received_message(self) -> str | bytes:
+        """The message as it arrived, under the name that it has in a `ReceivedReply`."""
+        return self.text
 
     def as_message(self) -> Reply | ErrorReply:
         """Return a well-formed reply as the other codecs do."""
@@ -103,7 +108,7 @@ class ReferenceRpcCodec(JsonRpcCodec):
         if self._dialect == "call" and (mismatch := self._mismatch(data)):
             return RpcAnswer(None, None, mismatch, text)
         answer = RpcAnswer(None, reply, None, text)
-        return answer.as_message() if self.allows_null_id and reply.error is not None else answer
+        return with_received(answer.as_message(), text) if self.allows_null_id and reply.error is not None else answer
 
     def _read_other(self, data: bytes, text: str | bytes, fault: RemoteProtocolError) -> RpcAnswer | Push:
         try:

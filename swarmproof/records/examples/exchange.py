@@ -45,6 +45,13 @@ class Exchange:
     request_headers: Pairs = ()
     reply_headers: Pairs = ()
     reason_phrase: str = ""
+    #: Of an RPC reply, only its result or error. Any run has it.
+    content: str = ""
+
+    @property
+    def comparable(self) -> str:
+        """The part of the reply that shows whether two are alike. The id in an RPC reply would make each differ."""
+        return self.content or self.reply
 
     @property
     def reason(self) -> str:

@@ -54,6 +54,7 @@ class Example:
             {name: getattr(self, name) for name in ("operation", "at_ns", "took_ns", "time", "process")}
             | {name: getattr(self.exchange, name) for name in ("request", "status", "reply", "error")}
             | {"ids": dict(self.exchange.ids)}
+            | ({"content": self.exchange.content} if self.exchange.content else {})
             | {name: value for name in ("fault", *_FLAGS) if (value := getattr(self, name))}
         )
 
@@ -66,7 +67,8 @@ class Example:
                 safe_line(record[name]) for name in ("operation", "process", "request", "status", "error")
             )
             ids = tuple((safe_line(name), safe_line(value)) for name, value in list(record["ids"].items())[:MAX_IDS])
-            exchange = Exchange(request, status, safe_text(record["reply"], REPLY_CHARS), error, ids)
+            reply, content = safe_text(record["reply"], REPLY_CHARS), safe_line(record.get("content", ""))
+            exchange = Exchange(request, status, reply, error, ids, content=content)
             return cls(
                 operation,
                 int(record["at_ns"]),

@@ -52,7 +52,7 @@ class ExampleWriter:
     def _add(self, record: dict[str, Any], at_ns: int) -> None:
         operation, status = record["operation"], record["status"]
         is_kept = not record.get("is_repetition") and self._selection.admits(
-            operation, status, record["error"], record["reply"]
+            operation, status, record["error"], record.get("content") or record["reply"]
         )
         if fault := next((fault for fault in reversed(self._faults) if fault.requested_ns <= at_ns), None):
             is_after_heal = fault.healed_ns is not None and fault.healed_ns <= at_ns - record["took_ns"]

@@ -145,7 +145,7 @@ def _bodies(request: Request, *, is_verbose: bool) -> Iterator[str]:
     label = "push" if request.is_push else "got"
     yield from _labelled(label, "\n".join(filter(None, [*(reply_head if shows_head else ()), reply])))
     if not is_verbose and len(reply) > _BRIEF_CHARS:
-        yield from _labelled("shape", _cut(_shape(exchange.reply), _BRIEF_CHARS))
+        yield from _labelled("shape", _cut(_shape(exchange.comparable), _BRIEF_CHARS))
     if exchange.status == "401" and exchange.request_headers:
         sent = {name.lower() for name, _ in exchange.request_headers}
         if sent.isdisjoint(("authorization", "cookie")):

@@ -36,7 +36,7 @@ def examples_view(
     groups = defaultdict[object, list[Example]](list)
     for example in interruptible(_without_passing_redirects(examples, interruptions)):
         exchange = example.exchange
-        reply = "" if example.is_redirect else exchange.reply
+        reply = "" if example.is_redirect else exchange.comparable
         words = words_of(f"{example.operation} {exchange.error}", 0), words_of(reply)
         groups[exchange.status, example.is_after_heal, words].append(example)
     ordered = list(groups.values())

@@ -11,7 +11,7 @@ from heapq import nlargest
 from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.records.examples.exchange import LINE_CHARS
+from swarmproof.records.examples.exchange import LINE_CHARS, Exchange
 from swarmproof.records.examples.folding import OTHERS, Shapes
 from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
@@ -44,7 +44,7 @@ class Failure:
     text: str
     count: int
     #: What the server replied in the examples of this failure.
-    replies: tuple[str, ...] = ()
+    replies: tuple[Exchange, ...] = ()
     #: Of an exception, the request before it with its reply.
     preceded_by: str = ""
 
@@ -89,9 +89,9 @@ def _with_replies(
     errors: Sequence[RequestError], texts: Sequence[str], examples: Sequence[Example]
 ) -> Iterator[Failure]:
     """Yield a failure for each row of Locust's table, with the text to show and the replies of its examples."""
-    replies = defaultdict[tuple[str, str], list[str]](list)
+    replies = defaultdict[tuple[str, str], list[Exchange]](list)
     for example in interruptible(examples):
-        replies[_row_key(example.operation, example.exchange.error)].append(example.exchange.reason)
+        replies[_row_key(example.operation, example.exchange.error)].append(example.exchange)
     for error, text in zip(interruptible(errors), texts, strict=True):
         operation = _joined(" ", error.type, error.operation)
         if error.count is not None:
@@ -103,15 +103,16 @@ def _row_key(operation: str, error: str) -> tuple[str, str]:
     return printable(operation)[:MOST_CHARS], _PUNCTUATION.sub("", printable(error[:LINE_CHARS]))[: MOST_CHARS // 2]
 
 
-def with_replies(text: str, replies: Iterable[str]) -> str:
+def with_replies(text: str, replies: Iterable[Exchange]) -> str:
     """Return an error's text, cut, and then the different replies that say more than it does."""
     stated, distinct, variants = set(words_of(text)), dict[Words, str](), set[Words]()
-    for reply in replies:
+    for exchange in replies:
+        reply = exchange.content or exchange.reason
         unstated = set(words_of(_ERROR_MEMBER.sub("", reply))) - stated
         if "N" in stated:  # the errors of our clients have it in place of each number
             unstated = set(filter(str.isalpha, unstated))
         if unstated:
-            distinct.setdefault(words_of(reply, 0), reply)
+            distinct.setdefault(words_of(reply, 0), exchange.reason)
             variants.add(words_of(reply))
     if not (quoted := list(distinct.values())[:_QUOTED_REPLIES]):
         return cut(text)
@@ -176,7 +177,7 @@ def folded(failures: Iterable[Failure]) -> list[Failure]:
     for failure in interruptible(failures):  # the first texts of a shape cannot yet show where it varies
         shapes.fold(failure.operation, failure.text)
     counts: dict[tuple[str, str], int] = defaultdict(int)
-    replies: dict[tuple[str, str], tuple[str, ...]] = defaultdict(tuple)
+    replies: dict[tuple[str, str], tuple[Exchange, ...]] = defaultdict(tuple)
     for failure in interruptible(failures):
         # What nobody is shown makes no difference.
         key = failure.operation, shapes.fold(failure.operation, failure.text)[: MOST_CHARS + 1]

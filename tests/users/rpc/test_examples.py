@@ -11,6 +11,7 @@ from swarmproof import JsonRpcUser
 from swarmproof.load.fleet.recording.exchanges import QuotedCredentials, RawExchange
 from swarmproof.load.fleet.recording.failure_examples import FailureExamples
 from swarmproof.load.recording.failures import ServerError
+from swarmproof.records.examples.exchange import LINE_CHARS
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
@@ -45,12 +46,13 @@ def test_a_failed_call_has_its_reply_without_its_password(server, think_s):
         error = exchange_of("jsonrpc", "raw", exception=user.client.last_failure)
         user.client.call("echo", [{"seats": 0}], expect={"seats": 1})
         wrong = exchange_of("jsonrpc", "echo", exception=user.client.last_failure)
-    assert (error.status, error.reply, error.request_body) == (
+    assert (error.status, error.content, error.request_body) == (
         "7",
         '{"code": 7, "message": "no", "data": "not ***"}',
         "",
     )
-    assert (wrong.reply, list(dict(wrong.ids))) == ('{"seats": 0}', ["id"])
+    assert "tulip" not in error.reply
+    assert (wrong.content, list(dict(wrong.ids))) == ('{"seats": 0}', ["id"])
 
 
 @pytest.mark.parametrize("server", ["ws"], indirect=True)
@@ -64,7 +66,20 @@ def test_an_exception_has_the_result_before_it_without_secrets(server, think_s, 
     monkeypatch.setattr(recorder, "run", True)
     examples.add_exception(Place(False, "KeyError", "a.py:1", "Caller.book"), "'token'", reply)
     (record,) = examples.take()
-    assert record["reply"] == '{"password": "***", "said": "***", "t": "***", "seats": 0}'
+    assert record["content"] == '{"password": "***", "said": "***", "t": "***", "seats": 0}'
+    assert record["reply"].endswith(f'"result": {record["content"]}}}')
+
+
+@pytest.mark.parametrize("server", ["ws"], indirect=True)
+def test_no_part_of_a_token_remains_where_a_result_is_cut(server, monkeypatch):
+    examples = FailureExamples()
+    with in_process(JsonRpcUser, server.url) as (user, _):
+        user.client.call("echo", [[" " * (LINE_CHARS - 20), "k8Zq3vXw71LmPd92Hj5Rt6Yu"]])
+        reply = LATEST_REPLY.before_exception(getcurrent())
+    monkeypatch.setattr(recorder, "run", True)
+    examples.add_exception(Place(False, "KeyError", "a.py:1", "Caller.book"), "'token'", reply)
+    (record,) = examples.take()
+    assert "k8Z" not in str(record)
 
 
 def test_a_refused_handshake_has_its_body_without_its_token():

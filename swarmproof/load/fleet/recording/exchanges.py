@@ -75,6 +75,8 @@ class RawExchange:
             self._target = exception.sent_head.split(" ")[1] if exception.sent_head else self._target
         self._response, self._sent = response, sent
         self._is_http = isinstance(response, Response | FastResponse) or hasattr(response, "received_body")
+        #: An RPC reply as it arrived.
+        self._message = getattr(response, "received_message", None)
 
     @cached_property
     def error(self) -> str:
@@ -95,8 +97,7 @@ class RawExchange:
         """Return enough of the reply for `safe_text`. Of an HTML page that is longer than `chars`, only its text."""
         response = self._response
         if not self._is_http:
-            error = self._failure.error_payload if isinstance(self._failure, DescribedFailure) else None
-            return _payload_text(error or response, chars + MARGIN_BYTES)
+            return _payload_text(self._message or self._error_payload() or response, chars + MARGIN_BYTES)
         body: bytes = response.received_body() if hasattr(response, "received_body") else received_body(response)
         declared = _CHARSET.search(str((response.headers or {}).get("content-type", "")))
         text = decoded(body, _PAGE_CHARS, declared[1] if declared else "utf-8-sig")
@@ -107,6 +108,15 @@ class RawExchange:
         # Without its markup, the end of the part that was read could come into view, and with it half a secret.
         plain = plain.rpartition(" ")[0] if len(text) == _PAGE_CHARS else plain
         return plain or f"(an HTML page without text in its first {len(text)} characters)"
+
+    def content(self, chars: int = LINE_CHARS) -> str | bytes:
+        """Return the result or the error within an RPC reply; "" for any other reply."""
+        if not self._message:
+            return ""
+        return _payload_text(self._error_payload() or getattr(self._response, "payload", None), chars + MARGIN_BYTES)
+
+    def _error_payload(self) -> Any:
+        return self._failure.error_payload if isinstance(self._failure, DescribedFailure) else None
 
     def _hops(self) -> list[Any]:
         """Return the responses whose requests are known, those that redirected first."""
@@ -167,7 +177,8 @@ class RawExchange:
 
     def possible_tokens(self, chars: int = REPLY_CHARS) -> Credentials:
         """A login's reply may have a token under any name, and a script with a mistake never sends it back."""
-        words = _TOKEN.findall(str(self.reply(chars)[: chars + MARGIN_BYTES]))
+        texts = self.reply(chars), self.content(chars)
+        words = [word for text in texts for word in _TOKEN.findall(str(text[: chars + MARGIN_BYTES]))]
         return Credentials(
             word for word in words if looks_random(word) or (is_distinctive(word) and re.search(r"\d", word))
         )
@@ -200,6 +211,7 @@ class RawExchange:
             request_headers=headers(sent_headers) if is_detailed else (),
             reply_headers=headers(reply_headers) if is_detailed else (),
             reason_phrase=line(reason_phrase(self._response)) if is_detailed and self._is_http else "",
+            content=safe_text(self.content(chars), chars if is_detailed else LINE_CHARS, credentials),
         )
 
 
@@ -284,7 +296,8 @@ def _header_text(value: Any) -> str:
 
 def _payload_text(payload: Any, chars: int) -> str | bytes:
     """Return at least the first `chars` characters of any message."""
-    if isinstance(payload, Reply | ErrorReply | Push):
+    # The WebSocket users have their own tuples with the fields of a `Reply`.
+    if isinstance(payload, ErrorReply | Push) or getattr(payload, "_fields", None) == Reply._fields:
         payload = payload.payload
     if payload is None or isinstance(payload, str | bytes):
         return payload or ""

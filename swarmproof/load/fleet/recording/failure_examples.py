@@ -13,6 +13,7 @@ from heapq import nsmallest
 from time import monotonic_ns, thread_time_ns
 from typing import Any, Final
 
+from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.fleet.recording.exchanges import HEX_DIGITS, RawExchange
@@ -139,7 +140,7 @@ class FailureExamples:
             raw.error = ": ".join(filter(None, (place.exception, message)))
             example = _example(place.title, raw, (monotonic_ns() - reply.call_ns) / NS_PER_MS)
             exchange = _without_tokens(example.exchange, raw)
-            is_new = self._selection.admits(place.title, exchange.status, exchange.error, exchange.reply)
+            is_new = self._selection.admits(place.title, exchange.status, exchange.error, exchange.comparable)
             self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_exception=True))
         except Exception:  # a script's client may report any object
             logger.debug("cannot make an example of an exception", exc_info=True)
@@ -184,7 +185,8 @@ class FailureExamples:
         row_type, row_name = recorder.names.row(request_type, name)
         operation, raw = f"{row_type} {row_name}", RawExchange(request_type, name, response, error)
         raw.error = str(renamed_error(raw.error, name, row_name))
-        is_new = self._selection.admits(operation, raw.status, raw.error[:LINE_CHARS], str(raw.reply()[:REPLY_CHARS]))
+        comparable = str(raw.content()[:LINE_CHARS] or raw.reply()[:REPLY_CHARS])
+        is_new = self._selection.admits(operation, raw.status, raw.error[:LINE_CHARS], comparable)
         if is_new or may_repeat:
             self._new.append(replace(_example(operation, raw, took_ms), is_repetition=not is_new))
 
@@ -193,7 +195,9 @@ def _without_tokens(exchange: Exchange, raw: RawExchange) -> Exchange:
     """A successful reply may have a token that no request has used yet."""
     tokens = raw.possible_tokens()
     reply, error = safe_text(exchange.reply, REPLY_CHARS, tokens), safe_line(exchange.error, credentials=tokens)
-    return replace(exchange, reply=reply, error=error)
+    # The content is redacted anew, since its cut may have divided a token.
+    content = safe_text(raw.content(), LINE_CHARS, Credentials([*raw.credentials().values, *tokens.values]))
+    return replace(exchange, reply=reply, error=error, content=content)
 
 
 def _example(operation: str, raw: RawExchange, took_ms: Any) -> Example:
