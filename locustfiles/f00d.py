@@ -1,6 +1,7 @@
 """F00D devices: every user is one device that is toggled again and again.
 
-locust -f locustfiles/f00d.py --headless -u 20 -r 20 -t 10s --host tcp://127.0.0.1:9000
+python -m swarmproof.servers.f00d --port 9500
+locust -f locustfiles/f00d.py --headless -u 20 -r 20 -t 10s --host tcp://127.0.0.1:9500
 """
 
 from locust import constant, task

@@ -1,5 +1,6 @@
 """Hostile users beside good ones, on three servers at once: the good ones must see no failure.
 
+    swarmproof up envelope:9000 f00d:9500 websocket_echo:8080
     locust -f locustfiles/hostile.py --headless -u 40 -r 40 -t 60s --envelope-host tcp://127.0.0.1:9000 \\
         --f00d-host tcp://127.0.0.1:9500 --echo-host ws://127.0.0.1:8080
 

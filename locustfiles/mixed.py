@@ -1,8 +1,10 @@
 """All five protocols at once, each with a target of its own.
 
+    swarmproof up envelope:9000 f00d:9500 websocket_echo:8080 websocket_rpc:8082
+    python -m swarmproof.servers.raft --port 9001
     locust -f locustfiles/mixed.py --headless -u 20 -r 20 -t 10s --envelope-host tcp://127.0.0.1:9000 \\
         --f00d-host tcp://127.0.0.1:9500 --echo-host ws://127.0.0.1:8080 --rpc-host ws://127.0.0.1:8082 \\
-        --kv-host kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003
+        --kv-host kv://127.0.0.1:9001
 
 Of 20 users 4 speak envelope, 2 F00D, 3 WebSocket echo, 3 RPC, and 8 use the Raft store. They think for some
 milliseconds between requests, so that the protocols share the generator instead of fighting for it.

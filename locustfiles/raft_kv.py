@@ -1,8 +1,10 @@
 """A Raft key-value store under the mix that finds bugs: mostly append and cas, reads at every node.
 
-locust -f locustfiles/raft_kv.py --headless -u 20 -r 20 -t 10s --host kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003
+    python -m swarmproof.servers.raft --port 9001
+    locust -f locustfiles/raft_kv.py --headless -u 20 -r 20 -t 10s --host kv://127.0.0.1:9001
 
-`--mix append=8,get=8,cas=6,put=2,delete=1` chooses another; keys, reads and read-backs have options too (--help).
+That is a single node; for a cluster, list the addresses: kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003.
+`--mix append=8,get=8,cas=6,put=2,delete=1` chooses another mix; keys, reads and read-backs have options too (--help).
 """
 
 from typing import Any

@@ -1,9 +1,10 @@
 """A key-value workload on a database; the URL scheme of the host selects the client.
 
-locust -f locustfiles/store_kv.py --headless -u 20 -r 20 -t 10s --host redis://127.0.0.1:6379,127.0.0.1:6380
+    python -m swarmproof.servers.raft --port 9001
+    locust -f locustfiles/store_kv.py --headless -u 20 -r 20 -t 10s --host kv://127.0.0.1:9001
 
-Others are postgres://user:password@n1,n2,n3/database, and kv:// and etcd:// as in raft_kv.py. `--mix` chooses how often
-each operation is done; with `--patient 50` half of the users wait for replies without a timeout.
+Other hosts are redis://n1:6379,n2:6379, postgres://user:password@n1,n2,n3/database and etcd://n1:2379. `--mix` chooses
+how often each operation is done; with `--patient 50` half of the users wait for replies without a timeout.
 """
 
 from swarmproof.load import options

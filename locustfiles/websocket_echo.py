@@ -1,5 +1,6 @@
 """WebSocket echo: text and binary messages as fast as they come back.
 
+python -m swarmproof.servers.websocket_echo --port 8080
 locust -f locustfiles/websocket_echo.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8080
 """
 

@@ -1,5 +1,6 @@
 """WebSocket messages one way, as fast as the server takes them, and its own count of them, which must agree.
 
+python -m swarmproof.servers.websocket_performance --port 8084
 locust -f locustfiles/websocket_performance.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8084
 """
 

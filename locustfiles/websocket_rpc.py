@@ -1,5 +1,6 @@
 """RPC over WebSocket: mostly echo and add, some get_time, and errors that must be errors.
 
+python -m swarmproof.servers.websocket_rpc --port 8082
 locust -f locustfiles/websocket_rpc.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8082
 """
 

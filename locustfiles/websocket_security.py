@@ -1,10 +1,10 @@
 """Echoes through a security server's limits, and forbidden texts that it must refuse.
 
-locust -f locustfiles/websocket_security.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8088
+    python -m swarmproof.servers.websocket_security --port 8088 --burst 1000000000 --max-refusals 1000000000
+    locust -f locustfiles/websocket_security.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8088
 
-Its default limits are ten messages at once and one a second for all users of one address: what is beyond is refused,
-and fails under that name. Start it with --burst 1000000000 to measure load, and with as many --max-refusals for
-forbidden texts without reconnecting.
+Without those two options, the server allows ten messages at once and one a second for all users of one address, and
+closes a connection after 100 refusals. What it refuses beyond its limits fails under that name.
 """
 
 from locust import constant, task

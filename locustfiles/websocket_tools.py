@@ -1,8 +1,9 @@
 """Tool calls over WebSocket: echo and add, some with progress, some streamed, failures that must be failures, pings.
 
-SWARMPROOF_TOKEN=secret locust -f locustfiles/websocket_tools.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8079
+    python -m swarmproof.servers.websocket_tools --port 8079 --no-limits
+    locust -f locustfiles/websocket_tools.py --headless -u 20 -r 20 -t 10s --host ws://127.0.0.1:8079
 
-The reference server's own limits would be what is measured: start it with --no-limits.
+Without --no-limits, the test would measure the server's limits. If it needs a token, set SWARMPROOF_TOKEN for both.
 """
 
 import random

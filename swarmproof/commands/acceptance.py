@@ -8,7 +8,8 @@ from typing import Annotated, Any
 import typer
 import typer.core
 
-from swarmproof.commands.options import say, write
+from swarmproof.commands.options import Details, say, write
+from swarmproof.core.details import ask_for_details
 from swarmproof.core.exit_codes import EXIT_INVALID
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.targets.runtime.errors import TargetError
@@ -121,6 +122,8 @@ def election_test(
         float | None,
         typer.Option(parser=_duration(0.01, 600), help="With PLAN: seconds allowed for the election (default 5)."),
     ] = None,
+    *,
+    details: Details = False,
 ) -> None:
     """Kill the leader of three Raft nodes or of a plan's cluster; check that another is elected and no data is lost.
 
@@ -131,9 +134,11 @@ def election_test(
             raise TargetError("--ports cannot be used with a PLAN, which sets its own ports")
         from swarmproof.commands.acceptance_tests.plan_election import plan_election_test
 
+        if details:
+            ask_for_details()
         raise typer.Exit(plan_election_test(plan, say, root=keep or Path("runs"), within_s=within))
-    if within is not None:
-        raise TargetError("--within needs a PLAN")
+    if within is not None or details:
+        raise TargetError(f"{'--details' if within is None else '--within'} needs a PLAN")
     from swarmproof.commands.acceptance_tests.election_test import election_test as run_test
 
     raise typer.Exit(0 if run_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)

@@ -33,6 +33,8 @@ REQUESTS_JSON = "requests.json"
 OUTAGES_CSV = "outages.csv"
 REPORT_HTML = "report.html"
 JUNIT_XML = "junit.xml"
+#: The plan of a run that has no other file of it: a step of a search, the main job, or a dict of `run_plan`.
+PLAN_TOML = "plan.toml"
 CONTROL_SOCKET = "control.sock"
 
 #: The name under the root that always points at the newest run.
@@ -187,7 +189,8 @@ def _creating_under(root: Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise RunDirectoryError(
-            f"cannot create a run directory under {root}: {error.strerror or error}; choose another with --out"
+            f"cannot create a run directory under {root}: {error.strerror or error}; "
+            "choose another with --out, or under `locust` with --run-dir"
         ) from error
 
 

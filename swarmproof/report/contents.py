@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.verdict import Verdict
@@ -216,7 +217,7 @@ def read_contents(
     contents.failure_examples = read_examples(run)
     contents.facts = _read_object(contents, RUN_JSON, "the run's configuration is unknown (no run.json)")
     if verdict is None:
-        missing = f"the run has not been judged yet; run `swarmproof check {run.path}`"
+        missing = f"the run has not been judged yet; run `swarmproof check {system.quote(str(run.path))}`"
         contents.verdict = _read_object(contents, VERDICT_JSON, missing)
         contents.counterexample = _read_object(contents, COUNTEREXAMPLE_JSON, "") or None
     else:

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import name_some, some_clauses
+from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.checks.performance.limits import Limit, stored_limits
@@ -113,7 +114,8 @@ def _without_verdict(contents: Contents, result: Result) -> Summary:
     rows = tuple(Row(LABELS[question], question, Value.UNKNOWN, text) for question, text in texts.items())
     reason = next(iter(contents.notes), "verdict.json has no verdict")
     remarks = tuple(remark for remark in remarks_of(contents, result) if remark.text != reason)
-    return Summary(result.headline, result.colour, reason, rows, (f"swarmproof check {contents.run.path}",), remarks)
+    step = f"swarmproof check {system.quote(str(contents.run.path))}"
+    return Summary(result.headline, result.colour, reason, rows, (step,), remarks)
 
 
 class _Writer:

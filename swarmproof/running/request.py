@@ -6,6 +6,7 @@ from functools import cached_property
 from pathlib import Path
 
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.resolved import ResolvedPlan
@@ -31,6 +32,7 @@ class RunRequest:
     on_start: Callable[[RunDirectory], None] | None = None  # called when the plan is accepted, before anything starts
     file: Path | None = None  # the plan or locustfile that `text` is from, or is a variant of
     election_within_s: float | None = None  # the first fault must lead to a new leader in this time
+    invocation: Invocation = field(default_factory=lambda: Invocation(way=Way.RUN.value))
 
     @cached_property
     def resolved(self) -> ResolvedPlan:

@@ -15,6 +15,7 @@ from swarmproof.core.redaction import redact_data
 from swarmproof.faults.kinds import power
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run.run_info import (
     AdviceInfo,
     EvidenceBounds,
@@ -26,8 +27,10 @@ from swarmproof.records.run.run_info import (
     StoredPlan,
     TargetInfo,
 )
-from swarmproof.running.plan.redacted import text_without_secrets
+from swarmproof.running.plan.redacted import format_without_secrets, text_without_secrets
 from swarmproof.running.plan.schema import Plan
+from swarmproof.running.plan.toml import parse_toml
+from swarmproof.running.request import RunRequest
 from swarmproof.running.services import start_time_s
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
@@ -79,6 +82,20 @@ def origin_of(file: Path | None, folder: Path | None, launch: Launch) -> dict[st
         classes=launch.classes,
         passed=launch.passed,
     ).to_json()
+
+
+def invocation_of(request: RunRequest) -> Invocation:
+    """Return the supervisor's part of `invocation` of run.json."""
+    invocation, launch = request.invocation, request.launch
+    if launch.is_main_job:
+        invocation = Invocation(way=Way.MAIN_JOB.value, is_plan_stored=True)
+    return (invocation | Invocation(expected_workers=launch.expect_workers)).without_empty()
+
+
+def stored_plan_text(request: RunRequest) -> str:
+    """Return the plan as it was written, for a file in the run directory. Its relative paths keep their meaning."""
+    values = parse_toml(request.text, "plan") | {"folder": str((request.beside or Path()).resolve())}
+    return format_without_secrets(values, None)
 
 
 def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]:

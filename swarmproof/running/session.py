@@ -27,7 +27,14 @@ from swarmproof.records.run.run_info import (
 )
 from swarmproof.records.run.service_kinds import FAILED_HARNESS
 from swarmproof.records.run.traffic import TRAFFIC_JSON
-from swarmproof.records.run_directory import PROGRESS_JSONL, RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import (
+    PLAN_TOML,
+    PROGRESS_JSONL,
+    RUN_JSON,
+    VERDICT_JSON,
+    RunDirectory,
+    RunDirectoryError,
+)
 from swarmproof.records.step_progress import publishing
 from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.latency_loader import LatencyLoader
@@ -45,7 +52,14 @@ from swarmproof.running.reads.read_back import print_cleanup, print_preflight
 from swarmproof.running.reads.read_phase import ReadPhase
 from swarmproof.running.recovery_wait import finish_failover
 from swarmproof.running.request import HarnessFailed, LoadRefused, RunRequest
-from swarmproof.running.run_facts import facts_at_start, limits, origin_of, targets_at_end
+from swarmproof.running.run_facts import (
+    facts_at_start,
+    invocation_of,
+    limits,
+    origin_of,
+    stored_plan_text,
+    targets_at_end,
+)
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.watch.leadership import LeadershipLog
 from swarmproof.running.watch.traffic_watch import watch_if_needed
@@ -95,11 +109,13 @@ class Session:
         request = self._request
         facts = facts_at_start(request.name, self._plan, request.text, self._schedule, self._supervisor.targets)
         origin = Origin.from_json(origin_of(request.file, request.beside, request.launch))
-        info = RunInfo.from_json(facts) | RunInfo(origin=origin)
+        info = RunInfo.from_json(facts) | RunInfo(origin=origin, invocation=invocation_of(request))
         if request.election_within_s is not None:
             info |= RunInfo(election_within_s=request.election_within_s)
         self._targets_at_start = info.targets
         write_run_info(run, info)
+        if info.invocation.is_plan_stored:
+            run.file(PLAN_TOML).write_text(stored_plan_text(request), "utf-8")
 
     def _open(self, run: RunDirectory) -> None:
         """Set up the state of one test."""

@@ -44,7 +44,7 @@ def test_help_names_every_command() -> None:
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
-        (["run", "dmo"], "there is no plan 'dmo'; the built-in plans are: "),
+        (["run", "dmo"], "there is no plan 'dmo'; did you mean demo?"),
         pytest.param(
             ["run", "nowhere/plan.toml"], "there is no plan file nowhere/plan.toml", marks=pytest.mark.extended
         ),

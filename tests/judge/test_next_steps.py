@@ -17,7 +17,7 @@ from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.report.contents import read_contents
 from swarmproof.report.summary import summary_of
-from swarmproof.report.topics.next_steps import try_arguments
+from swarmproof.report.topics.commands import try_arguments
 from swarmproof.targets.stores.advice import NOT_SYNCED
 from tests.workloads.test_ledger_checker import Shop
 

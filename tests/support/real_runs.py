@@ -152,6 +152,14 @@ class RealRun(ExitStack):
             self.web_url = f"http://{LOOPBACK}:{self._web_port}"
             self.wait_for(lambda: accepts(LOOPBACK, self._web_port), "the web UI")
 
+    def start_printed(self, command: str) -> Process:
+        """Give a command that swarmproof has printed to a shell. The latest one is the main process."""
+        self._is_plain, self._workers, self.web_url = command.startswith("locust"), 0, ""
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        shell = "import os, sys; os.execvp('sh', ['sh', '-c', 'exec ' + sys.argv[1]])"
+        self.main = self.python("-c", shell, command, env={MARK: self._mark, "PATH": path})
+        return self.main
+
     def add_worker(
         self,
         script: str | Path | None,

@@ -13,7 +13,8 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.judge.checks.availability import election
 from swarmproof.judge.verdict import INVALID, VALID
 from swarmproof.records.run.faults import FaultRecord, read_faults
-from swarmproof.running.api.execution import open_plan
+from swarmproof.records.run.invocation import Invocation, Way
+from swarmproof.running.api.execution import open_plan, plan_file
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.networks import choose_network
@@ -37,7 +38,9 @@ def plan_election_test(name: str, say: Callable[[str], None], *, root: Path, wit
         root,
         beside=folder,
         only_summary=True,
+        file=plan_file(name),
         election_within_s=within_s,
+        invocation=Invocation(way=Way.ELECTION_TEST.value),
     )
     code, contents = supervise(request)
     assert contents is not None

@@ -40,7 +40,6 @@ kind = "compose"
 [load]
 locustfile = {locustfile}
 host = {host}  # a service, and its port inside the container
-users = 20
 {timing}
 
 [[fault]]

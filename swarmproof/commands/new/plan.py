@@ -60,7 +60,6 @@ title = {title}
 [load]
 locustfile = {locustfile}
 {host}
-users = 20
 {timing}
 
 {fault}

@@ -1,4 +1,4 @@
-"""The ramp, warm-up and length of a generated plan. A load shape or a `Load` has its own ramp and length."""
+"""The users, ramp, warm-up and length of a generated plan. A load shape or a `Load` has its own."""
 
 import ast
 from pathlib import Path
@@ -7,6 +7,7 @@ from typing import Final
 _BASES: Final = frozenset({"LoadTestShape", "RateShape"})
 #: How far imports of neighbouring modules are followed. They may form a cycle.
 _MAX_IMPORT_DEPTH: Final = 3
+_USERS: Final = "users = 20"
 RAMP: Final = "spawn_rate = 5  # users per second"
 WARM_UP: Final = 'warm_up = "5s"  # left out of the figures and thresholds'
 LOGIN_WAIT: Final = 'login_wait = "2m"  # faults wait for on_start, unless no user finishes it for this long'
@@ -19,11 +20,16 @@ ENDS_BY_ITSELF: Final = (
 def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:
     """Return the lines for `[load]`. The file is read, not run."""
     if any(_shapes_in(locustfile, locustfile.parent, _MAX_IMPORT_DEPTH).values()):
-        return f'{WARM_UP}\n{LOGIN_WAIT}\n# The load shape ends the run. If it never ends, set run_time = "30s".'
+        return (
+            f'{_USERS}\n{WARM_UP}\n{LOGIN_WAIT}\n# The load shape ends the run. If it never ends, set run_time = "30s".'
+        )
     if _declares_load(locustfile):
-        return f'{LOGIN_WAIT}\n# The run ends when every Load is done. If a class never ends, set run_time = "30s".'
+        return (
+            f"# {_USERS}  # the default, for the classes without a Load\n{LOGIN_WAIT}\n"
+            '# The run ends when every Load is done. If a class never ends, set run_time = "30s".'
+        )
     length = ENDS_BY_ITSELF if has_fault else 'run_time = "30s"  # remove it when you add a fault'
-    return f"{RAMP}\n{WARM_UP}\n{LOGIN_WAIT}\n{length}"
+    return f"{_USERS}\n{RAMP}\n{WARM_UP}\n{LOGIN_WAIT}\n{length}"
 
 
 def _declares_load(file: Path) -> bool:

@@ -98,7 +98,7 @@ def _gaps_in_load(case: Case) -> tuple[Message | None, str]:
         text = f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen"
         return Message(text, remedy), ""
     if working:
-        remedy = f'if {min(working)} changes what it reads, add tolerate = ["refusals"] to the plan'
+        remedy = f"if {min(working)} changes what it reads, add --tolerate refusals"
         return Message(f"{failed[0]} never succeeded, and no change was seen", remedy), ""
     total = grouped(sum(sent.values()))
     return Message(f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})"), ""

@@ -142,7 +142,7 @@ def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
     if not failed:  # no threshold covers the warm-up
         return step
     limit = "< 1%" if 100 * failed >= ok + failed + unknown else "<= 0"
-    return f"to fail the run on such requests, add --threshold 'fail_ratio {limit}'; {step}"
+    return f"to fail the run on such requests, add --threshold {system.quote(f'fail_ratio {limit}')}; {step}"
 
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:

@@ -36,10 +36,11 @@ class Assessor:
             raise HistoryError(f"the model {name} has no operation {other!r}: it has {', '.join(knows)}")
         self._start_ns = min((event.call_ns for event in events), default=0) if start_ns is None else start_ns
 
-    def violation(self, kind: str, sentence: str, *proof: Event) -> Assessment:
+    def violation(self, kind: str, sentence: str, *proof: Event, next_step: str = "") -> Assessment:
         """`kind`: the anomaly in a few words. `proof`: operations that cannot all have had correct replies."""
         example = {"kind": kind, "sentence": sentence, "operations": [self._shown(event) for event in proof]}
-        return Assessment(self.name, [Finding.of(self.name, INVALID, f"{kind}: {sentence}", details=kind)], {}, example)
+        finding = Finding.of(self.name, INVALID, f"{kind}: {sentence}", next_step, details=kind)
+        return Assessment(self.name, [finding], {}, example)
 
     def passed(self, reason: str, *not_checked: str) -> Assessment:
         return Assessment(self.name, [Finding.of(self.name, VALID, reason)], not_checked=not_checked)

@@ -64,6 +64,6 @@ class Offered:
         offered = self.issued + self.dropped + self.unissued
         return (
             f"{self.dropped} of {offered} arrivals were DROPPED: no user was free in time to issue them, so the load "
-            f"was less than --rate {self.rate} ({self.counts} per second) asked for; use more users (-u, --depth) or "
+            f"was less than --rate {self.rate} ({self.counts} per second) asked for; use more users (-u) or "
             "workers, or a lower --rate"
         )

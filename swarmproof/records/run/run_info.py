@@ -1,4 +1,4 @@
-"""run.json: what was run, where and with what result. Only this module, `load_info` and `phases` know its keys.
+"""run.json: what was run, where and with what result. Only this module and those that it imports know its keys.
 
 The supervisor writes `RunInfo`, and Locust's master its part `load`; they take turns. A writer passes a record with
 only the fields that it sets, and all other keys stay:
@@ -10,8 +10,10 @@ A value of the wrong type reads as the field's default and is listed in `damaged
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Annotated, Any
 
+from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE, LoadInfo
 from swarmproof.records.run.phases import Ending, Phase
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
@@ -306,6 +308,7 @@ class RunInfo(JsonRecord):
     tolerate: Sequence[str] = ()
     evidence: EvidenceBounds = EvidenceBounds()
     origin: Origin = Origin()
+    invocation: Invocation = Invocation()
     #: The `--within` of an election test.
     election_within_s: float | None = None
 
@@ -353,6 +356,17 @@ class RunInfo(JsonRecord):
     def stored_plan(self) -> StoredPlan:
         """The plan's contents; empty if the run has none."""
         return self.plan if isinstance(self.plan, StoredPlan) else StoredPlan()
+
+    @property
+    def way(self) -> Way:
+        """How the run was started. For releases up to 0.5.0 that follows from what else they recorded."""
+        with suppress(ValueError):
+            return Way(self.invocation.way)
+        if self.election_within_s is not None:
+            return Way.ELECTION_TEST
+        if self.name == "main" and self.stored_plan.load.locustfile == "mixed" and "run" not in self.arguments[:1]:
+            return Way.MAIN_JOB
+        return Way.RUN if self.arguments or self.stored_plan.load.locustfile else Way.LOCUST
 
     @property
     def all_thresholds(self) -> Mapping[str, str]:

@@ -6,7 +6,6 @@ plotly.js (4.8 MB) is embedded from the installed package, so the interactive ch
 from pathlib import Path
 from typing import Any
 
-from swarmproof.core.portable.text import shell_command
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.measurements.latency import SERVICE
@@ -32,6 +31,7 @@ from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
+from swarmproof.report.topics.commands import repeat_command, repeat_notes
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.ledgers import ledger_section
@@ -112,6 +112,7 @@ def render_html(contents: Contents) -> str:
         violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],
         command=reproduction(contents),
+        command_notes=repeat_notes(contents),
         about=_about(contents),
         data=data,
         plotly=_plotlyjs,
@@ -194,12 +195,5 @@ def _text(value: Any) -> str:
 
 
 def reproduction(contents: Contents) -> str:
-    """The command that runs the same plan with the same seed."""
-    info = contents.info
-    seeded = [] if info.seed is None else ["--seed", str(info.seed)]
-    if arguments := info.arguments:
-        return shell_command(["swarmproof", *arguments, *([] if "--seed" in arguments else seeded)])
-    if arguments := info.load.arguments:
-        return shell_command(["locust", *arguments])
-    name = info.plan if isinstance(info.plan, str) else info.name
-    return shell_command(["swarmproof", "run", name, *seeded]) if name else ""
+    """The command that runs the same test with the same seed."""
+    return repeat_command(contents)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof.judge.answers import Value
+from swarmproof.judge.spelling import QUOTED
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
 from swarmproof.report.summary import Summary
@@ -26,6 +27,8 @@ _LIST_CHARS: Final = 260
 _MAX_CHARS: Final = 380
 #: Room for the count of what is left out.
 _COUNT_CHARS: Final = 25
+#: A command of ours, or an option with a quoted value.
+_TO_COPY: Final = re.compile(rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}")
 
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
 _NOUNS: Final = {"problem": "problem", "observed": "observation"}
@@ -123,10 +126,15 @@ def _clause_ends(text: str) -> Iterator[int]:
 
 
 def _wrapped(line: str) -> list[str]:
-    """Divide a long line, between clauses if that takes no further line."""
+    """Divide a long line, between clauses if that takes no further line. What the user may copy stays whole."""
     if len(line) <= WIDTH:
         return [line]
     earliest = min(max(len(line) - WIDTH + LABEL_WIDTH, WIDTH // 3), WIDTH * 4 // 5)
-    ends = (line.rfind(mark, earliest, WIDTH) + 1 for mark in ("; ", ". ", ": ", ", ", " "))
+    joined = _TO_COPY.sub(lambda found: found[0].replace(" ", "_"), line)
+    ends = (joined.rfind(mark, earliest, WIDTH) + 1 for mark in ("; ", ". ", ": ", ", ", " "))
     end = next(filter(None, ends), WIDTH)
+    if any(found.start() < end < found.end() for found in _TO_COPY.finditer(line)):
+        end = joined.rfind(" ", 2 * LABEL_WIDTH, WIDTH) + 1 or joined.find(" ", WIDTH) + 1
+        if not end:
+            return [line]
     return [line[:end].rstrip(), *_wrapped(_aligned("", line[end:].lstrip()))]

@@ -9,6 +9,7 @@ from rich.text import Text
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
+from swarmproof.core.portable import system
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
@@ -91,7 +92,9 @@ def _warm_up_lines(contents: Contents) -> list[str]:
 def answer_lines(contents: Contents, *, with_report: bool = True) -> list[Line]:
     """The lines from the remarks to the path of the report."""
     page = contents.run.file(REPORT_HTML)
-    report = str(page) if page.exists() else f"not written; see `swarmproof report {contents.run.path}`"
+    report = (
+        str(page) if page.exists() else f"not written; see `swarmproof report {system.quote(str(contents.run.path))}`"
+    )
     summary = summary_of(contents)
     summary = replace(summary, next_steps=tuple(with_log_path(step, contents) for step in summary.next_steps))
     if not wants_details():

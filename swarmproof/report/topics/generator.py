@@ -101,7 +101,7 @@ def arrivals_text(load: dict[str, Any]) -> str:
     parts += [f"{count(empty)} reported no request"] if (empty := info.tasks_without_request) else []
     text = f"arrivals at {info.rate} {info.rate_counts} per second: {', '.join(parts) or 'no counts were recorded'}"
     if dropped:
-        text += " (no user was free in time; outside outages, add users (-u, --depth) or workers, or lower the rate)"
+        text += " (no user was free in time; outside outages, add users (-u) or workers, or lower the rate)"
     if info.rate_counts == TASKS:
         text += "; all other rates count requests"
     if info.unscheduled_classes:

@@ -1,62 +1,57 @@
-"""Completes next steps with what a check does not know: the arguments of `swarmproof try`, and the path of a log."""
+"""Completes next steps with what a check does not know: the way of running, the run's arguments, and a log's path."""
 
 import re
-import tomllib
-from pathlib import Path
 from typing import Final
 
 from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS
 from swarmproof.core.portable.text import shell_command
-from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
+from swarmproof.judge.spelling import spell_options
+from swarmproof.records.run.invocation import Way
 from swarmproof.report.contents import Contents
+from swarmproof.report.topics.commands import plan_source, try_arguments
 
-#: The start of `TRY` and of what `try_repeatedly` returns.
-_TRY: Final = re.compile(r"`swarmproof try(?=`| --repeat )")
+#: The start of `TRY`, of what `try_repeatedly` returns, and of the other commands that need the run's plan or records.
+_COMMAND: Final = re.compile(r"`swarmproof (try|explore|check)(?=`| --repeat )")
+#: The keys and tables of a plan that advice names, and for which there is no option.
+PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
 
 
 def completed(step: str, contents: Contents) -> str:
-    """Add the arguments of `swarmproof try`, which also takes the place of examples that the report does not have."""
+    """Return a step that can be followed as it is written, in the way of running that made the run."""
     if SEE_EXAMPLES in step and not contents.failure_examples:
         step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
-    return _TRY.sub(lambda found: f"{found[0]} {shell_command(try_arguments(contents.info))}", step)
+    if not _has_plan_file(contents):
+        step = step.replace("`claims`", "--claims")
+        if key := PLAN_KEY.search(step):
+            step += f" ({key[0]} needs a plan file{_how_to_get_plan(contents)})"
+    step = spell_options(step, contents.info)
+    return _COMMAND.sub(lambda found: f"{found[0]} {shell_command(_arguments(found[1], contents))}", step)
 
 
-def try_arguments(info: RunInfo) -> list[str]:
-    """Return the arguments for the directory where the run was started. PLAN stands for an unknown file."""
-    load, origin = info.stored_plan.load, info.origin
-    if not load.locustfile:  # plain Locust
-        return [info.load.locustfile_paths or "LOCUSTFILE", *(["-H", info.load.host] if info.load.host else [])]
-    written = _written_load(info)
-    if origin.file:
-        file = Path(origin.file)
-        source = str(file.relative_to(origin.cwd) if origin.cwd and file.is_relative_to(origin.cwd) else file)
-    elif info.name in info.arguments:  # a built-in plan
-        source = info.name
-    elif info.stored_plan.target:
-        source = "PLAN"
-    else:
-        source, written = load.locustfile, PlannedLoad()
-    words = [source, *origin.classes]
-    has_flag = any(word.startswith(("-H", "--host")) for word in info.arguments)
-    if load.host and (has_flag or _is_replaced(written.host, load.host)):
-        words += ["-H", load.host]
-    for name, value in load.options.items():
-        if _is_replaced(written.options.get(name), value):
-            for item in value if isinstance(value, list) else [value]:
-                words += ["-o", f"{name}={str(item).lower() if isinstance(item, bool) else item}"]
-    return words + origin.passed_without_outputs("--autostart", "--autoquit", "--expect-workers")
+def _arguments(command: str, contents: Contents) -> list[str]:
+    info, directory = contents.info, contents.run.path
+    if command == "check":
+        return [str(directory)]
+    return try_arguments(info, directory) if command == "try" else [plan_source(info, directory)]
 
 
-def _written_load(info: RunInfo) -> PlannedLoad:
-    """Return the `[load]` of the plan's file, without the changes of the command line."""
-    try:
-        return StoredPlan.from_json(tomllib.loads(info.plan_text or "")).load
-    except ValueError:
-        return PlannedLoad()
+def _has_plan_file(contents: Contents) -> bool:
+    """Whether the user has a plan to edit. A dict of `run_plan` counts, and so does the plan of a search's step."""
+    info = contents.info
+    if info.way.is_locust:
+        return False
+    if info.origin.file:
+        return not info.origin.file.endswith(".py")
+    return info.invocation.is_plan_stored or not info.invocation.way  # earlier releases may not have recorded the file
 
 
-def _is_replaced(written: object, used: object) -> bool:
-    return written != used and "${" not in str(written)
+def _how_to_get_plan(contents: Contents) -> str:
+    source = plan_source(contents.info, contents.run.path)
+    if contents.info.way is Way.MAIN_JOB and contents.info.invocation.is_plan_stored:
+        return f": edit this run's, and start `{shell_command(['swarmproof', 'run', source])}`"
+    if source.endswith(".py") and "," not in source:
+        return f", which `{shell_command(['swarmproof', 'new', 'plan', source])}` writes"
+    return ""
 
 
 def with_log_path(step: str, contents: Contents) -> str:

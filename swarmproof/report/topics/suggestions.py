@@ -95,8 +95,9 @@ def _for_failures(contents: Contents) -> str:
     ):
         return _for_slowdown(contents) or "nothing to fix within your limits"
     if after_s and math.isfinite(limit_s := _MARGIN * after_s):
-        return f"to fail on a longer outage, add --threshold 'recovery < {math.ceil(limit_s)}s'"
-    return f"to limit such requests, add --threshold '{'fail' if total.failed else 'unknown'}_ratio < 1%'"
+        return f"to fail on a longer outage, add --threshold {system.quote(f'recovery < {math.ceil(limit_s)}s')}"
+    limit = f"{'fail' if total.failed else 'unknown'}_ratio < 1%"
+    return f"to limit such requests, add --threshold {system.quote(limit)}"
 
 
 def _for_slowdown(contents: Contents) -> str:

@@ -1,7 +1,8 @@
 """The supervisor process of `run_plan`. Its standard input is a file with the request; it appends its replies.
 
-A request has `caller` (a pid), `plan` and `options`. That of a search also has `launch` (fields of Launch), `directory`
-(an empty run directory), `name` and `file` (of what the plan is a variant of), and `shown_as` (its path in the report).
+A request has `caller` (a pid), `plan` and `options`. That of `run_plan` also has `variables` (the names in its `env`).
+That of a search has `launch` (fields of Launch), `directory` (an empty run directory), `name` and `file` (of what the
+plan is a variant of), and `shown_as` (its path in the report).
 """
 
 import contextlib
@@ -21,6 +22,7 @@ from swarmproof.core.portable.text import write_utf8
 from swarmproof.core.redaction import redact, remember
 from swarmproof.core.registry import plugin_failure
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
+from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import ProgressWatch
 from swarmproof.running.api.startup import import_supervisor
@@ -74,6 +76,11 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     session: dict[str, Any] = {"file": Path(request["file"])} if request.get("file") else {}
     if "directory" in request:
         session |= {"name": request["name"], "directory": RunDirectory(Path(request["directory"]))}
+        session["invocation"] = Invocation(way=Way.SEARCH.value)
+    else:
+        session["invocation"] = Invocation(
+            way=Way.PYTHON.value, variables=request.get("variables", ()), is_plan_stored=not isinstance(plan, str)
+        )
 
     def on_start(run: RunDirectory) -> None:
         # Not earlier: a process with threads cannot enter a user namespace.

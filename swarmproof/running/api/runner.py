@@ -56,7 +56,8 @@ def run_plan(
     options = check_options(overrides)
     options |= {name: with_home(options[name]) for name in ("out", "markdown") if name in options}
     source = as_json(plan, "plan") if isinstance(plan, Mapping) else with_home(os.fspath(plan))
-    return run_in_child({"plan": source, "options": options}, variables, quiet=quiet, timeout=timeout)
+    request = {"plan": source, "options": options, "variables": list(variables)}
+    return run_in_child(request, variables, quiet=quiet, timeout=timeout)
 
 
 def run_in_child(

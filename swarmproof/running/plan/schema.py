@@ -355,6 +355,10 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
             raise PlanError(f"there is no locustfile {name_or_path}")
         if path.suffix == SUFFIX or os.sep in name_or_path:
             raise PlanError(f"there is no plan file {name_or_path}")
+        if close := difflib.get_close_matches(name_or_path.lower().replace("_", "-"), built_in, n=1, cutoff=0.75):
+            raise PlanError(
+                f"there is no plan {name_or_path!r}; did you mean {close[0]}? `swarmproof plans` lists them all"
+            )
         raise PlanError(
             f"there is no plan {name_or_path!r}; the built-in plans are: {', '.join(built_in)} "
             "(or give the path of a TOML file)"

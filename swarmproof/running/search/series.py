@@ -28,7 +28,14 @@ from swarmproof.core.redaction import redact
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.periods import show_s
-from swarmproof.records.run_directory import RunDirectory, new_folder, point_latest_at, slug_of, write_atomically
+from swarmproof.records.run_directory import (
+    PLAN_TOML,
+    RunDirectory,
+    new_folder,
+    point_latest_at,
+    slug_of,
+    write_atomically,
+)
 from swarmproof.report.junit import render_single_case
 from swarmproof.report.junit_file import requested_junit_file
 from swarmproof.report.numbers import some
@@ -49,7 +56,6 @@ from swarmproof.running.search.variants import BasePlan, Values
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
 
-PLAN_TOML: Final = "plan.toml"
 #: The start, final reads and report of a small plan. Later estimates use the measured times.
 FIRST_OVERHEAD_S: Final = 3.0
 #: They vary the faults or the load, on which no race of a `Resource` depends. Its finding would be that of every run.

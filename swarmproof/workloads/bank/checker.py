@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, ClassVar, Final
 
+from swarmproof.core.portable import system
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, Checker
 from swarmproof.judge.counterexamples.losses import OVERWRITTEN
@@ -50,10 +51,9 @@ def assess(
             )
         lowest = min(read.value, key=read.value.__getitem__, default=None)
         if claimed == NO_DEBTS and lowest is not None and read.value[lowest] < 0:
-            sentence = (
-                f"in {where} account {lowest} holds {read.value[lowest]}; if allowed, use --claims '{CONSTANT_TOTAL}'"
-            )
-            return assessor.violation("negative balance", sentence, read)
+            sentence = f"in {where} account {lowest} holds {read.value[lowest]}"
+            step = f"prevent overdrafts; if they are allowed, use --claims {system.quote(CONSTANT_TOTAL)}"
+            return assessor.violation("negative balance", sentence, read, next_step=step)
     if not reads:
         return assessor.unknown("the accounts were never read")
     during = sum(not read.final for read in reads)

@@ -257,8 +257,14 @@ def test_more_mistakes_are_counted() -> None:
 
 
 def test_an_unknown_plan_lists_the_plans() -> None:
-    with pytest.raises(PlanError, match=r"there is no plan 'dmo'; the built-in plans are: .*demo.*raft-failover"):
-        load_plan("dmo")
+    with pytest.raises(PlanError, match=r"there is no plan 'xyz'; the built-in plans are: .*demo.*raft-failover"):
+        load_plan("xyz")
+
+
+@pytest.mark.parametrize(("typed", "meant"), [("dmo", "demo"), ("websocket_rpc", "websocket-rpc"), ("F00D", "f00d")])
+def test_a_mistyped_plan_gets_a_suggestion(typed: str, meant: str) -> None:
+    with pytest.raises(PlanError, match=rf"did you mean {meant}\?"):
+        load_plan(typed)
 
 
 def test_a_plan_file_is_read_by_path(tmp_path: Path) -> None:

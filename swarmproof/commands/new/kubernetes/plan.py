@@ -36,7 +36,6 @@ context = {context}  # from `kubectl config get-contexts`; the run creates and d
 locustfile = {locustfile}
 # A Service and its port.
 {hosts}
-users = 20
 {timing}
 
 [[fault]]

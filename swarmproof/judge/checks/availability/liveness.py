@@ -52,7 +52,7 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.workloads import installed
 
 NAME = "liveness"
@@ -253,7 +253,7 @@ def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]
         if was_tried and latency.span().end_s >= case.impacts[-1].deadline_s:
             step = (
                 "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
-                f"sold out, add --tolerate 'unrecovered{{{ledger}}}'"
+                f"sold out, add {tolerate_options('unrecovered', [ledger])}"
             )
         yield Finding.of(OPEN_OUTAGE, UNKNOWN, _why_open(ledger, was_tried), step, subject=ledger)
 

@@ -37,7 +37,7 @@ from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.phases import ABORTED, BY_HAND
 
 #: The key of the unplanned outages in the check's evidence.
@@ -219,11 +219,11 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             if incident.symptom == FAILED:
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
-                message = Message(text, f"if that is expected, add --tolerate 'failures{{{name}}}'")
+                message = Message(text, f"if that is expected, add {tolerate_options('failures', [name])}")
             elif kind == OPEN_OUTAGE:
                 message = Message(text, _REPORT_FAILURES, details=text)
         elif incident.symptom == IDLE:
-            message = Message(text, f"if it is meant to be quiet, add --tolerate 'unrecovered{{{name}}}'")
+            message = Message(text, f"if it is meant to be quiet, add {tolerate_options('unrecovered', [name])}")
         elif _ends_in_overload(case, incident):
             message = Message(
                 f"{in_words(name)} had worked, and then exceeded the server's rate limit or capacity",
@@ -235,7 +235,7 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             message = Message(
                 f"{in_words(name)} had worked, and was then rejected with a 4xx status until the load ended",
                 "if that is intended, as at a rate limit, lower the load or add "
-                f"--tolerate 'unrecovered{{{name}}}'; otherwise {SEE_EXAMPLES}",
+                f"{tolerate_options('unrecovered', [name])}; otherwise {SEE_EXAMPLES}",
             )
         elif not incident.has_ended:
             # A later fault has a deadline of its own, so its time does not count.
@@ -437,7 +437,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
             continue
         from_s, to_s = (max(case.seconds(_ns(at_s)), 0) for at_s in (incident.begin_s, incident.end_s))
         text += f" for up to {incident.length_s:.0f} s (from {from_s:.0f} s), which may have been an outage"
-        step = "" if is_expected else f"if it is expected, add --tolerate 'outages{{{name}}}'"
+        step = "" if is_expected else f"if it is expected, add {tolerate_options('outages', [name])}"
         if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
             step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
         elif (

@@ -19,7 +19,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.questions import NOTED
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.run import old_texts
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.service_kinds import (
     CHANGED_WORKLOAD,
     EXIT,
@@ -140,7 +140,7 @@ def _with_deadline(
     elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
         return _BeforeDeadline.of(observation)
     elif observation.kind == RESTART and not is_in_fault:
-        step = f"see in its log why it exited, or add --tolerate 'restarts{{{observation.subject}}}'"
+        step = f"see in its log why it exited, or add {tolerate_options('restarts', [observation.subject])}"
         message = Message(f"{observation.text} outside the faults", step)
         return replace(
             observation, text=message.sentence, next_step=observation.next_step or step, details=message.text

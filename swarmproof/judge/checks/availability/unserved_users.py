@@ -13,7 +13,7 @@ from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 from swarmproof.judge.verdict import plural
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
@@ -50,7 +50,7 @@ def silent_listeners(case: Case) -> Iterator[Observation]:
             message = Message(
                 f"{lost.users} of {plural(lost.present, 'user')} got no more '{name}'",
                 "see in the server's log why it stopped pushing to them; "
-                f"if that is intended, add --tolerate 'outages{{{name}}}'",
+                f"if that is intended, add {tolerate_options('outages', [name])}",
             )
             yield Observation.from_message(
                 SILENCE, name, message, round(lost.since_s * NS_PER_S), round(lost.until_s * NS_PER_S)
@@ -105,7 +105,7 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
 def _symptom(users: UnservedUsers, name: str, *, is_stream: bool) -> tuple[str, str]:
     """Return what the users did, and the next step."""
     row = users.example
-    tolerate = f"if that is intended, add --tolerate 'unrecovered{{{name}}}'"
+    tolerate = f"if that is intended, add {tolerate_options('unrecovered', [name])}"
     if row.kind is InterruptionKind.REDIRECT:
         step = f"if the fault logged them out, keep the sessions or let the script log in again; {tolerate}"
         return f"got redirects from {name} to {row.destination}", step

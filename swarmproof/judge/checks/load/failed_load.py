@@ -7,7 +7,8 @@ from textwrap import shorten
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, TRY
+from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, SEE_REQUESTS, TRY
+from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
@@ -115,8 +116,15 @@ class FailedLoad:
         who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])
         what = "request of a task" if latency.count_in(Role.SETUP, OK) and not is_unconnected else "request"
         text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
-        next_step = self._remedy(None) or self._if_overloaded(names)
+        next_step = self._remedy(None) or self._if_overloaded(names) or self._how_to_start_servers()
         return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=next_step)
+
+    def _how_to_start_servers(self) -> str:
+        """Return "" unless plain Locust ran a built-in scenario."""
+        if not (commands := self._case.info.invocation.server_commands):
+            return ""
+        listed = " and ".join(f"`{command}`" for command in commands)
+        return f"if no server is running, start the reference server with {listed}; otherwise {SEE_REQUESTS}"
 
     def _of_workers(self) -> Iterator[Observation]:
         """Report the workers without any success, if their user classes worked elsewhere."""
@@ -271,7 +279,7 @@ class FailedLoad:
         outcomes = self._latency.measured().outcomes()
         percent = math.ceil(100 * _MARGIN * (outcomes[FAILED] + outcomes[UNKNOWN]) / max(sum(outcomes[:CANCELLED]), 1))
         is_useful = 0 < percent < 100 and None not in limited_failures(self._case)
-        return f"--threshold 'fail_ratio < {percent}%'" if is_useful else ""
+        return shell_command(["--threshold", f"fail_ratio < {percent}%"]) if is_useful else ""
 
     def _only_met_faults(self, name: str) -> bool:
         """Whether a name failed only during faults that then ended, as a rare task or a second login can."""

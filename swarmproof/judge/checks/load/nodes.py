@@ -13,7 +13,7 @@ from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.traffic.addresses import Addresses
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN
-from swarmproof.records.run.observations import Observation
+from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.traffic import address_of, host_and_port
 
 
@@ -100,7 +100,8 @@ class Nodes:
             after_s = node.failure_s - impacts[-1].begin_s
             found = self._observation(node, f"failed a request after over {int(after_s)} s, and served none afterwards")
             if not Accounting(self._case).explanation(found):
-                step = f"see that node's log; if its users may move on, add --tolerate 'failures{{{found.subject}}}'"
+                tolerance = tolerate_options("failures", [found.subject])
+                step = f"see that node's log; if its users may move on, add {tolerance}"
                 yield after_s, Message(found.text, step)
 
     def unchecked(self) -> Iterator[str]:

@@ -6,6 +6,7 @@ The CPU time of the work that was done is extrapolated to the work that was aske
 import math
 from typing import Final, NamedTuple
 
+from swarmproof.judge.spelling import spell_option
 from swarmproof.records.loads.demand import peak_rate
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
@@ -99,10 +100,10 @@ def advice_on_processes(sizing: Sizing, info: RunInfo) -> str:
     planned = info.stored_plan.load
     is_remote = any(not clock.shared for clock in (info.load.clocks or {}).values())
     cpus = info.host.cpus if isinstance(info.host, Machine) else None
-    step = f"use {'--workers' if planned.locustfile else '--processes'} {count}"
+    step = f"use {spell_option('--workers', str(count), info)}"
     if not planned.kubernetes:
         if is_remote:
-            step = f"run {count} workers"
+            step = step if info.invocation.expected_workers else f"run {count} workers"
         elif cpus and count > cpus:
             step += " on a larger machine"
     if sizing.fits_with_fast_requests:

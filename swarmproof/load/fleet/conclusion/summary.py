@@ -4,6 +4,7 @@ import sys
 from typing import Any, TextIO
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.portable import system
 from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.latency import LatencyStore
@@ -29,7 +30,7 @@ def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> Non
     lines = [""]
     for table in metric_lines(store.metrics), console_table(store, with_total=False):
         lines += [*table, ""] if table else []
-    records = f"{run.path} (`swarmproof check {run.path}` checks them)"
+    records = f"{run.path} (`swarmproof check {system.quote(str(run.path))}` checks them)"
     lines += _details(run, store, records) if wants_details() else _short_lines(run, store, records)
     write_or_drop(stream, "\n".join(map(printable, lines)) + "\n")
 

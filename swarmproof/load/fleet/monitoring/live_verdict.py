@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from swarmproof.core.portable import system
 from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners
 from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
@@ -72,7 +73,7 @@ def standing(live: Live) -> Standing:
         return Standing(JUDGING, "healing faults, running final reads and checking the history", checks)
     if live.status().reply is not None:
         return Standing(NOT_JUDGED, "the supervisor will check this run once the load has ended", checks)
-    return Standing(NOT_JUDGED, f"`swarmproof check {live.run.path}` checks this run", checks)
+    return Standing(NOT_JUDGED, f"`swarmproof check {system.quote(str(live.run.path))}` checks this run", checks)
 
 
 def why_no_run(live: Live) -> str:

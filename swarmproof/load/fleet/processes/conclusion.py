@@ -11,6 +11,7 @@ from swarmproof.load.fleet.conclusion.locust_exit import fail_on_wrong_replies
 from swarmproof.load.fleet.conclusion.script_exit import exit_status, script_exit
 from swarmproof.load.fleet.conclusion.verdict import Verdicts
 from swarmproof.load.fleet.final_reading import FinalReadPhase, begin_final_reads
+from swarmproof.load.fleet.recording.invocation import store_invocation
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
@@ -59,9 +60,11 @@ class Conclusion:
         self.verdicts.expect()
 
     def begin(self, run: RunDirectory | None) -> None:
-        """A test begins; `run` is None if it is not recorded. Errors: OSError."""
+        """A test begins; `run` is None if it is not recorded. Errors: RunDirectoryError, OSError."""
         self._final_reads = None
         self.verdicts.begin(run)
+        if run is not None:  # the advice of the verdict depends on it
+            store_invocation(run, self._environment)
 
     def prepare_final_reads(self, run: RunDirectory) -> None:
         self._final_reads = begin_final_reads(self._environment, run)

@@ -12,7 +12,7 @@ from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
-from swarmproof.load.locust_adapter.parsers import secret_names
+from swarmproof.load.locust_adapter.parsers import actions_by_flag, secret_names
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 
 #: The newest parser: it knows which options the locustfile declares with `is_secret=True`.
@@ -29,6 +29,12 @@ def redact_locust_output() -> None:
     prepend_listener(events.init, _on_init)
     prepend_listener(events.test_start, _remember_options)
     SETUPS.before.append(_remember_options)
+
+
+def secret_flags() -> list[str]:
+    """Return the flags of the options that are declared with `is_secret=True`."""
+    names = secret_names(_parser) if _parser else ()
+    return [flag for flag, action in actions_by_flag(_parser).items() if action.dest in names] if names else []
 
 
 def _keep_parser(parser: Any, **_: Any) -> None:

@@ -5,13 +5,15 @@ from the parsed options, because scripts and load shapes rewrite those.
 """
 
 import contextlib
-from typing import Any
+from typing import Any, Final
 
 from flask import Response, jsonify, request
 from werkzeug.datastructures import ImmutableMultiDict
 
 from swarmproof.core.redaction import HIDDEN, redact_data, redact_known
 from swarmproof.load.locust_adapter.output import edit_template_arguments
+
+_EXTENSION: Final = "swarmproof.start_form"
 
 
 class StartForm:
@@ -22,6 +24,10 @@ class StartForm:
         self.posted: dict[str, list[str]] = {}
         #: (field, as shown) -> its real values
         self._real: dict[tuple[str, str], list[str]] = {}
+        #: The options before the first test, when no form has changed them yet.
+        self._initial: dict[str, Any] | None = None
+        self._environment = web_ui.environment
+        web_ui.app.extensions[_EXTENSION] = self
         edit_template_arguments(web_ui, self._update)
         web_ui.app.before_request(self._restore)
         web_ui.app.after_request(self._note_reply)
@@ -30,6 +36,12 @@ class StartForm:
         """Whether the text around a `***` was edited, so that the secret could not be put back."""
         hidden = [real for (name, _), real in self._real.items() if name == field]
         return HIDDEN in text and bool(hidden) and not any(text in real for real in hidden)
+
+    def changed(self) -> dict[str, list[str]]:
+        """Return the posted options, and the host, that differ from what the command started with."""
+        initial = self._initial or {}
+        posted = {name: texts for name, texts in self.posted.items() if name in initial}
+        return {name: texts for name, texts in posted.items() if not means(",".join(texts), initial[name])}
 
     def _update(self, shown: dict[str, Any]) -> None:
         shown["host"] = self._hide("host", shown["host"])
@@ -51,6 +63,9 @@ class StartForm:
 
     def _restore(self) -> None:
         if request.endpoint == "locust.swarm":
+            if self._initial is None:
+                options = getattr(self._environment.parsed_options, "__dict__", {})
+                self._initial = {**options, "host": self._environment.host}
             fields = {name: self._real.get((name, ",".join(sent)), sent) for name, sent in request.form.lists()}
             request.form = ImmutableMultiDict(fields)
         elif request.endpoint == "locust.update_user" and isinstance(user := request.get_json(silent=True), dict):
@@ -65,6 +80,12 @@ class StartForm:
             self._hide("host", reply.get("host"))  # the page puts it into the next form
             response.set_data(jsonify(redact_data(reply)).get_data())
         return response
+
+
+def changed_fields(web_ui: Any) -> dict[str, list[str]]:
+    """Return `StartForm.changed` of a web UI."""
+    form: StartForm | None = web_ui.app.extensions.get(_EXTENSION)
+    return form.changed() if form else {}
 
 
 def texts_of(value: Any) -> list[str]:
