@@ -141,7 +141,8 @@ def _start(
         if pod_workers:
             pods = pod_workers.job(supervisor.targets)
             run_time_s = None if request.web else plan.load.run_time
-            pods.start(run_time_s and run_time_s + resolved.profile.stop_timeout_s)
+            stop_timeout_s = max(resolved.profile.stop_timeout_s, request.launch.stop_timeout_s)
+            pods.start(run_time_s and run_time_s + stop_timeout_s, stop_timeout_s)
         session_class = WebSession if request.web else Session
         session = session_class(request, supervisor, resolved.schedule, resolved.scenario, printer, pods=pods)
         yield session

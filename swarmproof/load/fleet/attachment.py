@@ -50,6 +50,7 @@ from swarmproof.load.locust_adapter.late_join import before_worker_connects, hol
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
+from swarmproof.load.locust_adapter.membership.departure import forward_sigterm_to_forks
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -147,6 +148,7 @@ before_worker_connects(prepare_worker)
 escape_locust_csv()
 remember_default_options()
 interrupt_in_main_greenlet()
+forward_sigterm_to_forks()
 add_own_options(_add_options)
 guard_web_ui()
 update_clock_at_init()

@@ -47,6 +47,9 @@ class Seats:
                 donors.add(worker)
         return donors
 
+    def withdraw_all(self, worker: str) -> None:
+        self._withdrawn.setdefault(worker, set()).update(self.held.pop(worker, ()))
+
     def release(self, worker: str, occupied: Collection[int]) -> None:
         """Free the seats that were withdrawn from a worker, except those that are still `occupied`."""
         if withdrawn := self._withdrawn.get(worker):

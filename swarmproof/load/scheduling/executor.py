@@ -16,6 +16,7 @@ from swarmproof.load.scheduling.gate import ClassTally, Gate
 from swarmproof.load.scheduling.messages import Order, Status
 from swarmproof.load.scheduling.user_pool import UserPool
 from swarmproof.load.timing.pace import Pace
+from swarmproof.records.loads.load import DEFAULT_STOP_TIMEOUT_S
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED, TASKS_WITH_REQUEST
 from swarmproof.records.recorder import recorder
@@ -39,7 +40,7 @@ class Executor:
         self.state = Status(has_users=not group.is_common)
         self._has_rate, self.has_load = bool(group.rate), bool(group.iterations) or not group.is_common
         #: As in `Order`, but monotonic.
-        self.start_ns = self.end_ns = self.cap_ns = NEVER
+        self.start_ns = self.end_ns = self.cap_ns = self.leave_ns = NEVER
         self.running_tasks = self.last_start_ns = 0
         self.tallies: defaultdict[str, ClassTally] = defaultdict(ClassTally)
         self._second_end_ns = 0  # of the second to which the tallies belong
@@ -54,6 +55,26 @@ class Executor:
         self.state.order = order.number
         self.end_ns = NEVER if order.end_ns is None else self.start_ns + order.end_ns
         self.cap_ns = NEVER if order.cap_ns is None else self.start_ns + order.cap_ns
+        self._has_order.set()
+        if (leave_ns := self.leave_ns if order.leave_ns is None else self.start_ns + order.leave_ns) != NEVER:
+            self.leave_at(leave_ns)
+
+    def leave(self) -> None:
+        """End this process's part in the group, whose test goes on. Returns when its begun tasks have ended."""
+        state = self.state
+        state.is_leaving = True
+        self.notify()
+        self.await_handover()
+        if self.leave_ns == NEVER:
+            self.leave_at(monotonic_ns())
+        wait_until(lambda: self.start_ns == NEVER or state.is_done or state.is_stopped)
+
+    def leave_at(self, at_ns: int) -> None:
+        """Let the group end here at this time. Work that was due earlier can start within the stop timeout."""
+        self.leave_ns = min(self.leave_ns, at_ns)
+        self.end_ns = min(self.end_ns, self.leave_ns)
+        timeout_s = self.group.stop_timeout_s if self.pool else self.environment.stop_timeout or DEFAULT_STOP_TIMEOUT_S
+        self.cap_ns = min(self.cap_ns, self.leave_ns + round(timeout_s * NS_PER_S))
         self._has_order.set()
 
     def status(self, *, is_complete: bool) -> Status:
@@ -141,6 +162,9 @@ class Executor:
         """Whether no task will start any more, although the end has not come."""
         return False
 
+    def await_handover(self) -> None:
+        """Before leaving, wait until the others can take over."""
+
     def finish(self) -> None:
         """Complete what was due before the end. It may wait."""
 
@@ -169,10 +193,14 @@ class Executor:
         self._is_open.clear()
         self.finish()
         if pool := self.pool:
+            if self.state.is_leaving:
+                pool.give_up_seats()
+                self.state.has_given_up_seats = True
+                self.notify()
             for seat in pool.occupied:
                 pool.retire(seat)
             wait_until(lambda: not pool.occupied)
-        elif self._has_neighbors:
+        elif self._has_neighbors and not self.state.is_leaving:  # a worker that leaves stops these users itself
             self._stop_common_users()
         self.state.is_done = True
         self.notify()

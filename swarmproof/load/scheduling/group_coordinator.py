@@ -1,7 +1,8 @@
 """The master's side of one group: it turns the workers' statuses into orders. It does no I/O and reads no clock.
 
-A worker is *heard*, *silent* or *gone*. A silent one may only be cut off from the master, so it keeps its work. Times
-are nanoseconds from the group's start, and negative before it.
+A worker is *heard*, *silent* or *gone*. A silent one may only be cut off from the master, so it keeps its work. One
+that is *leaving* gets no further work, and the others take its seats as they become empty. Times are nanoseconds from
+the group's start, and negative before it.
 """
 
 import logging
@@ -42,6 +43,7 @@ class GroupCoordinator:
         self._heard: dict[str, None] = {}
         self._silent: set[str] = set()
         self._gone: set[str] = set()
+        self._leave_ns: dict[str, int] = {}  # from when the others have the arrivals of a worker that is leaving
         self._seats = Seats(group.max_users)
         self._is_per_user = group.iterations_per_user > 0
         self._is_shared = group.iterations > 0 and not (schedule or self._is_per_user)
@@ -72,7 +74,9 @@ class GroupCoordinator:
     def note(self, worker: str, status: Status) -> None:
         self.statuses[worker] = status
         self._seats.ended.update(status.ended_seats)
-        if status.order >= self._withdrawals[worker]:
+        if status.has_given_up_seats:
+            self._seats.withdraw_all(worker)
+        if status.has_given_up_seats or status.order >= self._withdrawals[worker]:
             self._seats.release(worker, status.leaving_seats)
         for key, counts in status.iterations.items():
             self._iterations.note(worker, key, *counts)
@@ -101,6 +105,7 @@ class GroupCoordinator:
                 self._grant(key)
         self._move_seats()
         if self._schedule:
+            self._release_leavers(now_ns)
             self._share_arrivals(now_ns)
         elif self._is_shared:
             self._grant(SHARED)
@@ -121,6 +126,9 @@ class GroupCoordinator:
         """Whether any worker runs users of this group, or could start them."""
         return bool(self._silent) or any(self.statuses[worker].has_users for worker in self._heard)
 
+    def _staying(self) -> list[str]:
+        return [worker for worker in self._heard if not self.statuses[worker].is_leaving]
+
     def _tell(self, workers: Iterable[str], keys: Collection[int] = ()) -> None:
         for worker in workers:
             self._unsent[worker].update(keys)
@@ -132,6 +140,7 @@ class GroupCoordinator:
             number=self._numbers[worker],
             end_ns=self.end_ns,
             cap_ns=self._cap_ns,
+            leave_ns=self._leave_ns.get(worker),
             seats=list(self._seats.held.get(worker, ())),
             share_from_ns=self._periods[-1][0] if self._periods else 0,
             positions=self._positions.get(worker, []),
@@ -153,7 +162,7 @@ class GroupCoordinator:
             self._tell(self.statuses)
 
     def _move_seats(self) -> None:
-        seats, workers = self._seats, list(self._heard)
+        seats, workers = self._seats, self._staying()
         for worker in self._gone:
             freed = seats.remove(worker)
             if self._is_per_user:
@@ -164,9 +173,21 @@ class GroupCoordinator:
                 self._withdrawals[worker] = self._numbers[worker] + 1
                 self._tell([worker])
 
+    def _release_leavers(self, now_ns: int) -> None:
+        """Users of the common group may first have to start on another worker, so a leaving one waits for that."""
+        staying = self._staying()
+        if self.group.is_common and staying and not any(map(self._weight, staying)):
+            return
+        for worker in self._heard:
+            if self.statuses[worker].is_leaving and worker not in self._leave_ns:
+                self._leave_ns[worker] = now_ns + MESSAGE_NS if self._periods else min(now_ns, 0)
+                self._tell([worker])
+
     def _share_arrivals(self, now_ns: int) -> None:
         """All workers change over at the same arrival, which lies far enough ahead for the orders to reach them."""
         weights = {worker: weight for worker in (*self._heard, *self._silent) if (weight := self._weight(worker))}
+        if not (weights or self.group.is_common) and self._leave_ns:
+            weights = dict.fromkeys(self._staying()[:1], 1)  # it gets the first seat that a leaving worker frees
         if self._periods and weights == self._weights and self._kept <= self._silent:
             return
         if self._periods and len(weights) != len(self._weights):
@@ -183,6 +204,8 @@ class GroupCoordinator:
 
     def _weight(self, worker: str) -> int:
         status = self.statuses[worker]
+        if worker in self._leave_ns:
+            return 0
         if self.group.is_common:
             return int(self._is_alone or (status.has_users and status.is_ready))
         return len(self._seats.held.get(worker, ()))
@@ -222,13 +245,13 @@ class GroupCoordinator:
         return before(self.end_ns + MESSAGE_NS // 2) - before(self.end_ns) + len(self.statuses)
 
     def outcome(self, now_ns: int, *, is_stopped: bool) -> GroupOutcome:
-        """After the test `is_stopped`, a worker counts as lost until its last status arrives."""
+        """A worker that is gone, or whose test `is_stopped`, counts as lost until its last status arrives."""
         group, statuses = self.group, self.statuses.values()
         is_over = is_stopped or self.done_ns is not None
         lost_workers = {
             worker
             for worker, status in self.statuses.items()
-            if not status.is_done and (worker in self._gone or (is_over and not status.is_stopped))
+            if not (status.is_done or status.is_stopped) and (is_over or worker in self._gone)
         }
         started, finished = sum(status.started for status in statuses), sum(status.finished for status in statuses)
         failed, dropped = sum(status.failed_starts for status in statuses), sum(status.dropped for status in statuses)

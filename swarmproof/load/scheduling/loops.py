@@ -12,7 +12,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.scheduling.executor import NEVER, Executor
+from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import SHARED, Order, Status
 from swarmproof.records.loads.profile import LoadGroup
@@ -96,6 +96,16 @@ class ClosedLoop(Executor):
         super().stop()
         for stock in self._stocks.values():
             stock.keep_only(0)
+
+    def await_handover(self) -> None:
+        """The others can run the unused iterations at once."""
+        for key, stock in self._stocks.items():
+            stock.keep_only(0)
+            self._report(key)
+
+    def finish(self) -> None:
+        if self.pool is None and self.state.is_leaving:  # Locust will interrupt the tasks
+            wait_until(lambda: not self.running_tasks or monotonic_ns() >= self.cap_ns)
 
     # Users.
 
@@ -191,6 +201,8 @@ class ClosedLoop(Executor):
 
     def _has_user(self, key: int) -> bool:
         """Whether anybody here can still use the iterations of this key."""
+        if self.state.is_leaving:
+            return False
         return key == SHARED or (self.pool is not None and key in self.pool.seats and key not in self._ended_seats)
 
     def _report(self, key: int) -> None:

@@ -12,6 +12,8 @@ from typing import Final
 SHARED: Final = -1
 #: How long after its end a rate may still issue arrivals that were due before it, as on a busy machine.
 LAST_ARRIVALS_S: Final = 0.5
+#: How long a worker that is leaving waits for the master to give its arrivals to the others.
+HANDOVER_S: Final = 5.0
 #: How long the scheduler waits for the `on_stop` of a user that it has stopped.
 ON_STOP_S: Final = 30.0
 
@@ -25,6 +27,8 @@ class Order:
     end_ns: int | None = None
     #: The run time or a stop. From then on, work that was due earlier does not start either.
     cap_ns: int | None = None
+    #: For a participant that is leaving: from then on, the others have its arrivals.
+    leave_ns: int | None = None
     seats: Sequence[int] = ()
     #: From `share_from_ns` on, the participant has the arrivals whose number modulo `cycle` is in `positions`.
     share_from_ns: int = 0
@@ -46,6 +50,9 @@ class Status:
     #: Whether it has no more work in this group, and whether its test has stopped.
     is_done: bool = False
     is_stopped: bool = False
+    #: Whether its worker is leaving the test, and whether it has given up its seats, except for `leaving_seats`.
+    is_leaving: bool = False
+    has_given_up_seats: bool = False
     #: The seats that were withdrawn but still have a user, and those whose user has ended for good.
     leaving_seats: Sequence[int] = ()
     ended_seats: Sequence[int] = ()

@@ -17,9 +17,9 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.scheduling.arrival_queue import MAX_PER_TURN, ArrivalQueue
-from swarmproof.load.scheduling.executor import Executor, wait_until
+from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
-from swarmproof.load.scheduling.messages import LAST_ARRIVALS_S, Order, Status
+from swarmproof.load.scheduling.messages import HANDOVER_S, LAST_ARRIVALS_S, Order, Status
 from swarmproof.load.timing.arrivals import Arrivals, Share
 from swarmproof.load.timing.due_timer import DueTimer
 from swarmproof.load.timing.open_load import OpenPace, TaskPace, schedule_for
@@ -52,6 +52,8 @@ class RateExecutor(Executor):
     def follow(self, origin_ns: int, order: Order) -> None:
         super().follow(origin_ns, order)
         self._arrivals.start(self.start_ns)
+        if self.leave_ns != NEVER:
+            self._arrivals.end_at(self.leave_ns - self.start_ns)
         if order.end_ns is not None:
             self._arrivals.end_at(order.end_ns)
         share = Share(order.share_from_ns, tuple(order.positions), order.cycle)
@@ -64,6 +66,13 @@ class RateExecutor(Executor):
                 )
             self._share = share
             self._take_share(share)
+
+    def await_handover(self) -> None:
+        """Without an answer from the master, the later arrivals of this process are not started."""
+        state = self.state
+        wait_until(lambda: self.leave_ns != NEVER or state.is_stopped or monotonic_ns() >= self.end_ns, HANDOVER_S)
+        if self.leave_ns == NEVER and self.start_ns != NEVER:
+            self._arrivals.end_at(monotonic_ns() - self.start_ns)
 
     def status(self, *, is_complete: bool) -> Status:
         self.state.dropped, self.state.unissued = self._arrivals.dropped, self._arrivals.unissued

@@ -2,7 +2,7 @@
 
 import contextlib
 import logging
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -96,6 +96,24 @@ class Scheduler:
             executor = self.executor_of(user)
             if executor and executor.group.iterations:
                 set_state(user, STOPPING)
+
+    # For a worker.
+
+    def leave(self, on_common_end: Callable[[], None]) -> None:
+        """Hand this worker's work to the others, and wait for its begun tasks.
+
+        `on_common_end` is called, and may wait, once the users that Locust has started are no longer needed.
+        """
+        executors = dict(self._participant.executors) if self._participant else {}
+        common = executors.pop(COMMON, None)
+        leaving = [gevent.spawn(executor.leave) for executor in executors.values()]
+        try:
+            if common:
+                common.leave()
+            on_common_end()
+            gevent.joinall(leaving)
+        finally:
+            gevent.killall(leaving, block=False)
 
     # For a master or local runner.
 
@@ -246,7 +264,7 @@ class Scheduler:
                 logger.warning("of the tasks of %s, %s", name or "the classes without a Load", parts)
 
     def _on_quitting(self, **_: Any) -> None:
-        """A worker that got a signal leaves before it stops its users. The others can run its unused iterations."""
+        """After a signal, Locust stops the test only after the listeners of `quitting`, which may take long."""
         if self._participant and not self._participant.is_stopped:
             self._stop()
             self._send_last_status()

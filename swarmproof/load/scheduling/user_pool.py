@@ -39,7 +39,7 @@ class UserPool:
         self._occupants: dict[int, _Occupant] = {}
         self._by_greenlet: dict[Any, _Occupant] = {}
         self._helpers = Group()
-        self._is_closed = False
+        self._is_closed = self._has_given_up = False
 
     @property
     def occupied(self) -> list[int]:
@@ -51,12 +51,17 @@ class UserPool:
 
     def set_seats(self, seats: Iterable[int]) -> set[int]:
         """Retire the users of all other seats, and return the seats that are new."""
-        before, self.seats = self.seats, set(seats)
+        before, self.seats = self.seats, set(() if self._has_given_up else seats)
         if self.seats != before:
             self.empty = self.seats - self._occupants.keys()
             for seat in before - self.seats:
                 self.retire(seat)
         return self.seats - before
+
+    def give_up_seats(self) -> None:
+        """Retire all users, and accept no seat from orders that are still on their way."""
+        self._has_given_up = True
+        self.set_seats(())
 
     def add(self, seat: int, gate: Gate) -> None:
         """Start a user in an empty seat. This does not block, although the user's constructor may."""

@@ -164,6 +164,8 @@ class LoadInfo(JsonRecord):
     #: The missed threshold that ended the load early.
     aborted: str = ""
     ended_by_script: bool = False
+    #: Whether all workers had left after a signal, or were leaving, when it ended.
+    ended_without_workers: bool = False
     #: The most users that -u, a load shape or the web UI asked for; and the same while Locust was still starting them.
     target_users: int = 0
     ramp_target_users: int = 0
@@ -181,6 +183,8 @@ class LoadInfo(JsonRecord):
     worker_counts: Mapping[str, WorkerCount] = EMPTY
     lost_workers: Sequence[str] = ()
     returned_workers: Sequence[str] = ()
+    #: Those that left during the load after a signal, with complete records.
+    left_workers: Sequence[str] = ()
     #: Whether workers were lost, and none was left at the end of the load.
     lost_last_worker: bool = False
     #: If the workers changed: from which monotonic second, for which class, and for how many users the test asked.

@@ -19,6 +19,7 @@ from contextlib import suppress
 DATA, ACKNOWLEDGE, END, RESET, OPEN, OPENED, HEARTBEAT, HELLO = range(8)
 # Only for workers. ARCHIVE and LOG have a piece of the files or the output, and RECEIVED its size as the number.
 # START has the worker's settings as JSON, SIGNAL a signal as the number, and EXIT the exit code as text.
+# From a pod, SIGNAL means that Kubernetes is terminating it.
 RECEIVED, ARCHIVE, START, SIGNAL, LOG, EXIT = range(8, 14)
 #: A pod gives up after this long without a sign of the supervisor.
 SILENCE_S = 10

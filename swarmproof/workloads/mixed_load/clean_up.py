@@ -13,13 +13,11 @@ from typing import Any, ClassVar, Final
 import gevent
 import requests
 from locust import events
-from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
 from swarmproof.core.redaction import redact
 from swarmproof.judge.verdict import plural
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReadPhase
-from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.plain_text import printable
@@ -80,7 +78,6 @@ class CleanUp:
         _end_on_hangup()
         if isinstance(runner, WorkerRunner):
             hooks.report_to_master.add_listener(self._report)
-            hooks.quitting.add_listener(lambda **_: _stop_and_report(runner))
         else:
             environment.stop_timeout = environment.stop_timeout or _STOP_TIMEOUT_S
             hooks.worker_report.add_listener(self._receive)
@@ -269,11 +266,3 @@ def _end_on_hangup() -> None:
             os.kill(os.getpid(), signal.SIGTERM)
 
         signal.signal(signal.SIGHUP, terminate)
-
-
-def _stop_and_report(runner: Any) -> None:
-    """After a signal, Locust would say goodbye to the master first, which then misses the latest objects."""
-    if runner.user_count:
-        runner.stop()
-        with contextlib.suppress(RPCError):
-            send_report(runner)

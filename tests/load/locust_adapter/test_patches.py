@@ -99,6 +99,7 @@ WITH_OPENSSL = {"gevent.ssl.SSLContext": "__new__ load_verify_locations set_defa
 WITHOUT_OPENSSL = {"geventhttpclient.connectionpool": "init_ssl_context"}
 #: Not seen in the run below: they need another library, or are restored during the start.
 UNSEEN = {
+    "gevent": "fork",
     "gevent.hub.signal": "__init__",
     "httpx.Client": "send",
     "httpx.HTTPTransport": "handle_request",

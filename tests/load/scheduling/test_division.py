@@ -110,6 +110,36 @@ def test_joining_and_silent_workers_issue_each_arrival_once(
         assert len(issued) == min(math.ceil(area), iterations or math.inf)
 
 
+@quick
+@given(randoms, st.integers(1, 12), st.sampled_from(KINDS))
+def test_workers_that_leave_hand_over_every_arrival_and_seat(random: Random, users: int, kind: str) -> None:
+    coordinator = coordinator_of(kind, rate="50 for 20s", users=users)
+    schedule, issued = Schedule(coordinator.group.rate_stages, kind), []
+    workers, orders, leaving = dict[str, Arrivals](), dict[str, Order](), set[str]()
+    for now_ns in range(0, 21 * S, S // 4):
+        if not workers or (len(workers) < 5 and random.random() < 0.2):
+            workers[str(now_ns)], orders[str(now_ns)] = Arrivals(schedule, 100 * S), Order()
+        if (staying := sorted(workers.keys() - leaving))[1:] and random.random() < 0.2:
+            leaving.add(random.choice(staying))
+        for name, order in list(orders.items()):
+            is_over = order.leave_ns is not None and now_ns > order.leave_ns + S // 4
+            status = Status(order=order.number, is_leaving=name in leaving, has_given_up_seats=is_over, is_done=is_over)
+            coordinator.note(name, status)
+            if is_over and random.random() < 0.5:
+                del workers[name], orders[name]
+        coordinator.update(now_ns, list(workers), ())
+        for name, order in coordinator.take_orders().items():
+            orders[name] = order
+            workers[name].end_at(order.end_ns if order.leave_ns is None else min(order.end_ns, order.leave_ns))
+            workers[name].share(Share(order.share_from_ns, tuple(order.positions), order.cycle))
+        seated = [name for name in workers if not coordinator.statuses[name].has_given_up_seats]
+        seats = [seat for name in seated for seat in orders[name].seats]
+        assert len(set(seats)) == len(seats)
+        issued += [due_ns for arrivals in workers.values() for due_ns in arrivals.take(now_ns, 10**6)]
+    assert len(set(issued)) == len(issued) == schedule.due_before(20 * S)
+    assert coordinator.outcome(now_ns, is_stopped=False).lost == 0
+
+
 def test_another_worker_runs_the_rest_of_a_lost_user() -> None:
     coordinator = coordinator_of(iterations_per_user=10)
     coordinator.note("lost", Status(iterations={0: (0, 0, 3)}))

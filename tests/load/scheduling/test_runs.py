@@ -309,7 +309,7 @@ def test_workers_come_and_go(run: Run, number: int) -> None:
     for name, total in (("Sharing", 2000), ("Each", 1000), ("Arriving", 250)):
         outcome = run.load.outcomes[name]
         assert outcome.finished <= run.count(name) <= total == outcome.started + outcome.lost
-        assert outcome.lost <= (100 if name == "Arriving" else 20 if number == signal.SIGKILL else 0)
+        assert outcome.lost <= (0 if number == signal.SIGTERM else 100 if name == "Arriving" else 20)
 
 
 @pytest.mark.extended

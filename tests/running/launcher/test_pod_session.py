@@ -22,6 +22,7 @@ from swarmproof.running.launcher.pods.session import COMMAND, Session
 from tests.running.launcher import local_pods
 from tests.running.search.orders import write_plan
 from tests.support.console import assert_exit
+from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.further
 
@@ -105,6 +106,34 @@ def test_the_end_of_a_worker_is_reported_and_ends_the_pod(start, end):
         assert worker.exit_code() in {"signal": [-signal.SIGTERM], "silence": [None, -signal.SIGKILL]}.get(end, [None])
     session.close()
     assert pod.main.wait(20) == 1
+
+
+def test_a_terminated_pod_lets_its_worker_finish_and_then_ends(start):
+    pod, session = start()
+    program = "import signal; signal.signal(15, lambda *_: master.send(b'leaving')); master.send(b'!'); master.recv(1)"
+    worker = run_worker(session, program)
+    with worker.connection:
+        assert worker.connection.recv(1) == b"!"
+        pod.main.terminate()
+        assert worker.connection.recv(7) == b"leaving"
+        worker.connection.send(b"!")
+        assert (worker.exit_code(), pod.main.wait(20)) == (0, 0)
+
+
+def test_a_terminated_pod_without_a_worker_ends_at_once(start):
+    pod, _ = start()
+    pod.main.terminate()
+    assert pod.main.wait(20) != 0
+
+
+def test_a_terminated_pod_stays_for_the_final_reads(start):
+    pod, session = start()
+    assert start_worker(session, "pass").exit_code() == 0
+    pod.main.terminate()
+    wait_until(lambda: session.is_terminating, "the news of the termination", 20)
+    with socket.create_server(("127.0.0.1", 0)) as target, ExitStack() as stack:
+        ours, _ = map(stack.enter_context, socket.socketpair())
+        assert session.connect(ours, *target.getsockname(), b"") == ""
 
 
 @pytest.mark.parametrize("text", ["", "Welcome to this image"])

@@ -244,7 +244,7 @@ swarmproof.invariant("unseen")(lambda: not os.path.exists("seen.txt"))
     assert [one["outcome"] for one in info["invariants"]] == ["blind"]
 
 
-def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
+def test_a_deleted_or_evicted_pod_leaves_in_order_and_a_killed_one_is_lost(fleet, shop, tmp_path):
     hungry = f"import os\n{PLAIN}        if os.path.exists('/tmp/eat'):\n            self.meal = b'x' * (1 << 30)\n"
     fleet.plan(tmp_path, hungry, shop.host)
     before = len(shop.log("/page"))
@@ -261,10 +261,9 @@ def test_a_lost_pod_is_a_lost_worker_with_its_reason(fleet, shop, tmp_path):
     done = running.result()
     assert done.returncode == 3, done.stdout + done.stderr
     info = stored(tmp_path, "run.json")
-    assert len(info["load"]["unsalvaged_workers"]) == 3
+    assert (len(info["load"]["unsalvaged_workers"]), len(info["load"]["left_workers"])) == (1, 2)
     (problem,) = info["harness_problems"]
-    for reason in (f"{deleted} was deleted", f"{evicted} was evicted", f"{starved} ran out of memory"):
-        assert reason in problem
+    assert f"{starved} ran out of memory" in problem
     created = [one for one in objects("events", fleet.namespace) if one["reason"] == "SuccessfulCreate"]
     assert len(created) == len(names)
 

@@ -9,6 +9,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.aborts import error_before_end
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
+from swarmproof.judge.kinds import UNFINISHED_WORK
 from swarmproof.judge.verdict import plural
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.measurements.evidence import QUITS
@@ -24,7 +25,9 @@ _ENDED_BY: Final = {BY_HAND: "the run was stopped by hand", SCRIPT: "the script 
 
 def observations_of_load(case: Case) -> Iterator[Observation]:
     """Derive them from run.json and the evidence of the load processes."""
-    if text := _abort(case):
+    if case.info.load.ended_without_workers:
+        yield from _of_empty_fleet(case)
+    elif text := _abort(case):
         yield Observation(ABORTED_LOAD, "", text)
     elif text := _early_end(case) or _cut_stages(case):
         step = "for a result of the whole test, let it run to its end" if _was_stopped_by_hand(case) else ""
@@ -37,6 +40,19 @@ def observations_of_load(case: Case) -> Iterator[Observation]:
         span = case.latency.span()
         if period_s >= (span.end_s - span.begin_s) / 2:
             yield Observation(UNTIMED_EVENTS, "", describe_unconfirmed(period_s))
+
+
+def _of_empty_fleet(case: Case) -> Iterator[Observation]:
+    """Nobody has decided to end such a load, so it matters unless the test had no planned end."""
+    load = case.info.load
+    ran_s = case.seconds(load.end_ns or 0)
+    is_over = load.is_complete or 0 < (load.run_time_s or 0) <= ran_s
+    if is_over and not any(outcome.not_started for outcome in load.outcomes.values()):
+        return
+    has_end = load.run_time_s or load.stages_s or load.has_shape or case.info.ending.cap_s
+    has_end = has_end or any(group.is_finite for group in load.profile.groups)
+    text = f"the last worker left after a signal, and the load ended without one after {ran_s:.1f} s"
+    yield Observation(UNFINISHED_WORK if has_end else EARLY_END, "", text)
 
 
 def _was_stopped_by_hand(case: Case) -> bool:

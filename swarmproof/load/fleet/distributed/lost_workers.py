@@ -2,7 +2,6 @@
 
 import logging
 import time
-from collections.abc import Callable
 from functools import cached_property
 from typing import Any, Final
 
@@ -12,7 +11,7 @@ from locust.runners import STATE_MISSING, MasterRunner
 
 from swarmproof.core.intervals import joined
 from swarmproof.load.fleet.distributed.rebalancing import Rebalancer
-from swarmproof.load.fleet.distributed.worker_slots import SLOTS
+from swarmproof.load.fleet.distributed.worker_slots import SLOTS, SlotReport
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership import heartbeats
 from swarmproof.load.locust_adapter.membership.last_worker import LastWorker
@@ -27,13 +26,12 @@ _LOOK_EVERY_S: Final = 0.25
 class LostWorkers:
     """For each test, call `start` and `watch`, and `settle` after the last reports. Only a master has workers."""
 
-    def __init__(self, runner: Any, is_recording: Callable[[str], bool] = bool) -> None:
-        """`is_recording` returns whether a worker has not sent its last report yet."""
-        self._runner, self._is_recording = runner, is_recording
+    def __init__(self, runner: Any) -> None:
+        self._runner = runner
         self._watcher: Any = None
         self._is_master = isinstance(runner, MasterRunner)
         if self._is_master:
-            runner.register_message(SLOTS, self._on_users_ended)
+            runner.register_message(SLOTS, self._on_slots)
             runner.environment.events.worker_report.add_listener(self._on_report)
             prepend_listener(runner.environment.events.test_stopping, self._stop_watching)
         self.start()
@@ -43,6 +41,9 @@ class LostWorkers:
         #: Until `settle`, the workers that are silent.
         self.lost: set[str] = set()
         self.returned: set[str] = set()
+        #: Whether all workers had left or were leaving when the load ended.
+        self.have_all_left = False
+        self._leaving: dict[str, dict[str, int]] = {}  # those that have announced it, with their remaining users
         self._on_disk: set[str] = set()
         self._members: set[str] = set()  # not silent, or silent with their users
         self._exits_at: dict[str, float] = {}
@@ -57,21 +58,29 @@ class LostWorkers:
             self._rebalancer = Rebalancer(self._runner)
             self._watcher = self._runner.greenlet.spawn(self._look_forever)
 
-    def _on_users_ended(self, msg: Any, **_: Any) -> None:
+    def _on_slots(self, msg: Any, **_: Any) -> None:
         if self._rebalancer:
+            self._note_leaving(msg.node_id, msg.data)
             self._rebalancer.note_ended(msg.node_id, msg.data)
 
     def _on_report(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
         if self._rebalancer and SLOTS in data:
+            self._note_leaving(client_id, data[SLOTS])
             self._rebalancer.note_report(client_id, data[SLOTS])
+
+    def _note_leaving(self, worker: str, report: SlotReport) -> None:
+        if "remaining" in report and self._watcher is not None:
+            if worker not in self._leaving:
+                logger.info("worker %s is leaving the test", worker)
+            self._leaving[worker] = report["remaining"]
 
     @cached_property
     def _last(self) -> LastWorker:
         return LastWorker(self._runner, self._may_restart)
 
     def _may_restart(self, worker: str) -> bool:
-        """Only after a signal does a worker quit before its last report. A headless master exits with its workers."""
-        return self._watcher is not None and bool(self._runner.environment.web_ui) and self._is_recording(worker)
+        """A worker announces that it leaves only after a signal. A headless master exits with its workers."""
+        return self._watcher is not None and bool(self._runner.environment.web_ui) and worker in self._leaving
 
     def has_files_here(self, worker: str) -> None:
         """Note that `worker` writes directly into the run directory, so its records survive its death."""
@@ -106,7 +115,7 @@ class LostWorkers:
             self._note_absence(time.monotonic(), max(map(heartbeats.silence_s, absent)))
         self._members = {node.id for node in (*heard, *silent)}
         if self._rebalancer:
-            self._rebalancer.update(heard, silent)
+            self._rebalancer.update(heard, silent, self._leaving)
         return bool(heard) or not absent or max(map(heartbeats.exits_in_s, absent)) > 0
 
     def note_return(self, worker: str) -> None:
@@ -129,6 +138,7 @@ class LostWorkers:
         self._last.discard()
         nodes = list(self._runner.clients.all)
         self._members = {node.id for node in nodes if node.state != STATE_MISSING}
+        self.have_all_left = bool(self._leaving) and self._members <= self._leaving.keys()
         for node in nodes:
             if node.id not in self._on_disk and heartbeats.is_connected(self._runner, node):
                 self._exits_at[node.id] = self._stopped_s + (left_s := heartbeats.exits_in_s(node))
@@ -156,6 +166,7 @@ class LostWorkers:
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json."""
         workers = LoadInfo(lost_workers=sorted(self.lost), returned_workers=sorted(self.returned - self.lost))
+        workers |= LoadInfo(left_workers=sorted(self._leaving.keys() - self.lost)).without_empty()
         if self._rebalancer and (self._rebalancer.has_changed or self.lost or self.returned):
             workers |= self._rebalancer.load_info() | LoadInfo(
                 worker_absences=list(self._absences),

@@ -72,6 +72,15 @@ class Placement:
         self._restore_numbers()
         return True
 
+    def release(self, worker: str, remaining: Mapping[str, int]) -> bool:
+        """Replace the users that an unreachable worker has stopped, and return whether there were any."""
+        share = self.shares.get(worker)
+        if share is None or not (stopped := share.running - Counter(remaining)):
+            return False
+        share.slots -= stopped
+        self._restore_numbers()
+        return True
+
     def adopt(self, dealt: Mapping[str, Mapping[str, int]]) -> None:
         """Put the running users where `dealt` has them, as far as the number of each class allows."""
         for worker, share in self._reachable().items():

@@ -2,13 +2,13 @@
 
 A silent worker may only be cut off from the master, and then its users go on. It cannot stop them either, because a
 stalled master looks the same to it. So it keeps its users until its connection closes, or it has exited for lack of
-heartbeats.
+heartbeats. A worker that is leaving keeps each user until that has stopped.
 """
 
 import logging
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -51,15 +51,20 @@ class Rebalancer:
         #: Whether the workers' users may have differed from those that the test asked for.
         self.has_changed = False
 
-    def update(self, heard: Sequence[Any], silent: Sequence[Any]) -> None:
-        """Move users if the workers have changed. The arguments are Locust's `WorkerNode`s."""
+    def update(self, heard: Sequence[Any], silent: Sequence[Any], leaving: Mapping[str, Mapping[str, int]]) -> None:
+        """Move users if the workers, Locust's `WorkerNode`s, have changed. `leaving` has the users that remain."""
         kept = [node for node in silent if self._keeps_users(node, has_successor=bool(heard))]
+        kept += [node for node in heard if leaving.get(node.id)]
+        heard = [node for node in heard if node.id not in leaving]
         if not self._ramp_step:
             return
         placement, reachable = self._placement, {node.id for node in heard}
         self._missed_job |= reachable - placement.shares.keys()
         self._newcomers = (self._newcomers & reachable) | (reachable - self._jobs.keys())
         has_moved = placement.set_workers(reachable, {node.id for node in kept})
+        for node in kept:
+            if node.id in leaving and not self._dispatch.is_custom:
+                has_moved |= placement.release(node.id, leaving[node.id])
         if self._dispatch.is_custom:
             if has_moved and heard:
                 placement.adopt(self._dispatch.deal_anew([*heard, *kept]))

@@ -2,7 +2,7 @@
 
 import contextlib
 from collections import Counter
-from typing import Any, Final, TypedDict
+from typing import Any, Final, NotRequired, TypedDict
 
 import gevent
 from locust.exception import RPCError
@@ -23,6 +23,8 @@ class SlotReport(TypedDict):
     ramp_step: int
     #: By class, the users that have ended by themselves since that step.
     ended: dict[str, int]
+    #: Only from a worker that is leaving: by class, the users that no other worker may replace yet.
+    remaining: NotRequired[dict[str, int]]
 
 
 class WorkerSlots:
@@ -34,15 +36,27 @@ class WorkerSlots:
         self._settings = RunSettings()
         self._ended: Counter[str] = Counter()
         self._notifier: Any = None
+        self._remaining: dict[str, int] | None = None
         census.on_end = self._on_end
         around_spawn_jobs(self._runner, self._run_job)
         environment.events.report_to_master.add_listener(self._on_report)
         environment.events.test_stopping.add_listener(self._stop)
-        environment.events.quitting.add_listener(self._notify)  # before Locust's, which sends "quit"
 
     def start(self) -> None:
         self._is_active = bool(RunSettings.of(self._environment.parsed_options).ramp_step)
         self._settings, self._ended, self._was_move = RunSettings(), Counter(), False
+
+    def leave(self, *, at_once: bool) -> None:
+        """Give up each slot when its user has stopped, or all of them `at_once`."""
+        self._runner.greenlet.spawn(self._report_remaining, at_once)
+
+    def _report_remaining(self, at_once: bool) -> None:
+        while self._is_active:
+            remaining = {} if at_once else dict(+Counter(self._runner.user_classes_count))
+            if remaining != self._remaining:
+                self._remaining, self._has_news = remaining, True
+                self._notify()
+            gevent.sleep(_NOTICE_EVERY_S)
 
     def _stop(self, **_: Any) -> None:
         self._notify()
@@ -88,4 +102,7 @@ class WorkerSlots:
             data[SLOTS] = self._report()
 
     def _report(self) -> SlotReport:
-        return SlotReport(job=self._settings.job, ramp_step=self._settings.ramp_step, ended=dict(self._ended))
+        report = SlotReport(job=self._settings.job, ramp_step=self._settings.ramp_step, ended=dict(self._ended))
+        if self._remaining is not None:
+            report["remaining"] = self._remaining
+        return report

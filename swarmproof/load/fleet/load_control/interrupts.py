@@ -2,13 +2,17 @@
 
 import signal
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import gevent
 from gevent import get_hub
+from gevent.event import Event
 from locust import events
 
 from swarmproof.load.locust_adapter.startup import runs_locustfile
+
+#: Set by Ctrl-C. Locust may write its HTML report before it announces that it quits.
+interrupted: Final = Event()
 
 
 def interrupt_in_main_greenlet() -> None:
@@ -21,4 +25,9 @@ def _on_init(environment: Any, **_: Any) -> None:
     if runs_locustfile(environment) and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         # Python does not see gevent's handler, so a newer Locust would replace it with one that works only once.
         signal.signal(signal.SIGINT, partial(signal.default_int_handler))
-        gevent.signal_handler(signal.SIGINT, get_hub().handle_system_error, KeyboardInterrupt, KeyboardInterrupt())
+        gevent.signal_handler(signal.SIGINT, _interrupt)
+
+
+def _interrupt() -> None:
+    interrupted.set()
+    get_hub().handle_system_error(KeyboardInterrupt, KeyboardInterrupt())

@@ -34,6 +34,8 @@ class LoadEnd:
     #: By the Stop button of the web UI.
     is_by_hand: bool = False
     has_setup_timed_out: bool = False
+    #: All workers had left or were leaving, and nothing else had stopped the test.
+    is_without_workers: bool = False
     #: Early, and without any of the other causes.
     is_by_script: bool = False
     #: After the last stage of the rate, or by the supervisor.
@@ -50,7 +52,7 @@ class LoadEnd:
             if runner.state == STATE_SPAWNING:
                 self.ramp_target_users = max(self.ramp_target_users, runner.target_user_count)
 
-    def note_stopping(self, run: RunDirectory | None, start_ns: int, *, is_quitting: bool) -> None:
+    def note_stopping(self, run: RunDirectory | None, start_ns: int, *, is_quitting: bool, has_workers: bool) -> None:
         """Call it in the greenlet that stops the test. After a signal, Locust announces `is_quitting` before that."""
         options = self.environment.parsed_options
         self.note_target()
@@ -61,7 +63,9 @@ class LoadEnd:
         elapsed_s, run_time_s = (self.stopping_ns - start_ns) / 1e9, getattr(options, "run_time", None) or 0
         is_complete = self.is_planned or gevent.getcurrent() is self.environment.runner.shape_greenlet
         is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_complete)
-        self.is_by_script = is_early and not (is_quitting or self.aborted or self.unreachable or self.is_by_hand)
+        has_cause = is_quitting or self.aborted or self.unreachable or self.is_by_hand
+        self.is_without_workers = not (has_workers or has_cause)
+        self.is_by_script = is_early and not (has_cause or self.is_without_workers)
         if is_early and is_quitting and run and not is_planned(options):
             text = f"a signal ended the run after {elapsed_s:.1f} s of {run_time_s:g} s"
             append_observation(run, Observation(EARLY_END, "", text))

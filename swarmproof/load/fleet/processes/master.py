@@ -23,6 +23,7 @@ from swarmproof.load.fleet.distributed.master_watch import this_process
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.fleet.load_control.interrupts import interrupted
 from swarmproof.load.fleet.load_control.planned_times import WARM, PlannedTimes, warm_up_s
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.load_control.ramps import level_of
@@ -359,7 +360,10 @@ class Commander(RunExtension):
         self._planned.cancel()
         if self.run and not self._records.ending.stopping_ns:
             self._reset.observe(self.run, self.start_ns)
-        self._records.ending.note_stopping(self.run, self.start_ns, is_quitting=self._shutdown.has_begun)
+        # Ctrl-C in a terminal also reaches the workers of `--processes`, which may be quicker.
+        has_workers = not self._records.workers.have_all_left or interrupted.is_set()
+        is_quitting = self._shutdown.has_begun
+        self._records.ending.note_stopping(self.run, self.start_ns, is_quitting=is_quitting, has_workers=has_workers)
         super()._on_test_stopping()
 
     def _on_test_stop(self, **_: Any) -> None:

@@ -216,6 +216,7 @@ class RunRecords:
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(load.due or 0))
         load |= LoadInfo(
             ended_by_script=self.ending.is_by_script and not workers.lost_last_worker,
+            ended_without_workers=self.ending.is_without_workers and not workers.lost_last_worker,
             target_users=int(self.ending.target_users),
             ramp_target_users=int(self.ending.ramp_target_users),
             unreachable=self.ending.unreachable,

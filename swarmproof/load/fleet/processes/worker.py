@@ -13,6 +13,7 @@ from locust.exception import RPCError
 from swarmproof.load.fleet.conclusion.claims import needs_records
 from swarmproof.load.fleet.conclusion.script_exit import exit_status, script_exit
 from swarmproof.load.fleet.distributed import clock_offsets
+from swarmproof.load.fleet.distributed.departure import Departure
 from swarmproof.load.fleet.distributed.last_reports import SILENCE_S
 from swarmproof.load.fleet.distributed.loopback_targets import unreachable_ports
 from swarmproof.load.fleet.distributed.master_watch import MasterWatch
@@ -52,6 +53,7 @@ class Worker(RunExtension):
         self._master_watch = MasterWatch("")
         self._receipts = Receipts(environment.runner)
         self._slots = WorkerSlots(environment, self.loading.census)
+        self._departure = Departure(environment, self._slots)
         clock_offsets.attach(environment.runner, lambda: self._process)
         environment.runner.register_message(RESEND, self._on_resend)
         environment.runner.register_message(WARM, self.end_planned_warm_up)
@@ -108,8 +110,9 @@ class Worker(RunExtension):
 
     def _on_quitting(self, **_: Any) -> None:
         """Ask the master whether it has all records. A connection that broke shortly before may have lost a report."""
-        has_quit = self._has_ended and not len(self.environment.runner.greenlet)  # a signal comes here first
-        if self._receipts.wait() and has_quit and (shipper := self._shipper) and shipper.is_remote:
+        is_idle = len(self.environment.runner.greenlet) and not self._departure.was_in_test  # between two tests
+        is_final = self._has_ended and not is_idle
+        if self._receipts.wait() and is_final and (shipper := self._shipper) and shipper.is_remote:
             self._is_exiting = True
             self._send_remaining()
             if self._receipts.wait(SILENCE_S) and shipper.is_behind:

@@ -33,7 +33,7 @@ class WorkerReports:
         self, runner: Any, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
     ) -> None:
         self._runner, self._add, self._on_report = runner, add, on_report
-        self._losses = LostWorkers(runner, lambda worker: worker in self._recording)
+        self._losses = LostWorkers(runner)
         self._receiver: Receiver | None = None
         self._merger: Merger | None = None
         self._backlogs = Backlogs()
@@ -48,6 +48,11 @@ class WorkerReports:
     @property
     def lost(self) -> set[str]:
         return self._losses.lost
+
+    @property
+    def have_all_left(self) -> bool:
+        """From `test_stopping` on: whether all workers had left or were leaving by then."""
+        return self._losses.have_all_left
 
     def forget(self) -> None:
         """Put the previous test away. Reports are ignored until `receive_into`."""
@@ -144,11 +149,7 @@ class WorkerReports:
         self._losses.settle(self._outstanding.wait(self._awaits_return))
 
     def wait_after_quit(self) -> None:
-        """Wait for the last reports of all workers.
-
-        After a signal, a worker says that it quits before it stops its users. Locust then forgets it, and would neither
-        wait for its records nor notice that it was killed.
-        """
+        """Wait for the last reports of all workers, including those that Locust has forgotten."""
         self.look()
         silent = wait_for_last_reports(
             self._runner, self._outstanding.progress, self._expects_more, self._awaits_return

@@ -14,6 +14,7 @@ import json
 import os
 import queue
 import select
+import signal
 import socket
 import subprocess
 import sys
@@ -107,6 +108,7 @@ class _Agent:
             time.sleep(_RETRY_S)
         self._loop.send(HEARTBEAT)  # HELLO may take long, and the supervisor sends nothing before a first frame
         _in_thread(self._serve)
+        _in_thread(self._pass_on_termination)
         _in_thread(lambda: self._loop.send(HELLO, payload=json.dumps(installation()).encode()))
         with suppress(OSError):
             while select.select([0], [], [], SILENCE_S)[0] and (data := os.read(0, PIECE_BYTES)):
@@ -119,6 +121,14 @@ class _Agent:
         except Exception:
             traceback.print_exc()
         finally:
+            self._end_container()
+
+    def _pass_on_termination(self) -> None:
+        """After SIGTERM, the worker leaves the test in order, and the supervisor then ends the container."""
+        if self._main.recv(1) and self._has_started.is_set():
+            self._loop.send(SIGNAL, signal.SIGTERM)
+            self._signal_worker(signal.SIGTERM)
+        else:
             self._end_container()
 
     def _end_container(self) -> NoReturn:

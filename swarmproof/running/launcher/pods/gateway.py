@@ -51,7 +51,8 @@ class Gateway:
             if not (request and login and hmac.compare_digest(login[1], self._login)):
                 client.sendall(b"HTTP/1.1 403 EACCES\r\n\r\n")
                 return
-            session = next((one for one in self._sessions if not one.has_ended.is_set()), None)
+            running = (one for one in self._sessions if not one.has_ended.is_set())
+            session = min(running, key=lambda one: one.is_terminating, default=None)
             host, port = request[1].decode(), int(request[2])
             error = session.connect(client, host, port, b"HTTP/1.1 200 OK\r\n\r\n") if session else "ENETUNREACH"
             if error:

@@ -74,7 +74,7 @@ class WorkerJob:
         self._registration: registration.Registration | None = None
         self._may_exist = False
 
-    def start(self, run_time_s: float | None) -> None:
+    def start(self, run_time_s: float | None, stop_timeout_s: float = 0.0) -> None:
         """Create the Job, and wait until every pod can run a worker. Errors: TargetError. Call `close` in any case."""
         table, namespace = self.table, self._namespace
         self._say(
@@ -87,7 +87,15 @@ class WorkerJob:
             self._registration = registration.Registration(namespace, self._run)
         except ApiError as error:
             raise TargetNotStarted(f"cannot use the namespace {namespace.name}: {error.detail}") from error
-        job = job_manifest(self.name, self._run, table, self.size, lifetime_s, pull_secrets=self._pull_secrets)
+        job = job_manifest(
+            self.name,
+            self._run,
+            table,
+            self.size,
+            lifetime_s,
+            pull_secrets=self._pull_secrets,
+            stop_timeout_s=stop_timeout_s,
+        )
         self._may_exist = True
         try:
             namespace.create("jobs", job)

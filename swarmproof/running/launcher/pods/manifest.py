@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.records.loads.load import DEFAULT_STOP_TIMEOUT_S
 from swarmproof.running.launcher.pods.agent import MAIN_SOCKET, SCRATCH
 from swarmproof.running.plan.load_tables import KubernetesTable, parse_toleration
 from swarmproof.targets.kubernetes_api import Object, Permission, labels
@@ -21,13 +22,15 @@ PERMISSIONS: Final = (
 )
 #: Kubernetes removes a finished Job after this time, if the supervisor has not.
 REMOVED_AFTER_S: Final = 10
+#: What a worker that leaves may need beside its stop timeout: for the handover, `on_stop` and its last records.
+_LEAVING_S: Final = 30
 #: The user of the Dockerfile's image. Kubernetes needs a number to verify that it is not root.
 USER: Final = 10001
 #: Nothing sets this condition, so a Service that selects the plan's labels sends no requests to the workers.
 _NEVER_READY: Final = {"conditionType": "swarmproof/never-ready"}
 
-# The container's main process. It ends when no agent arrives in time, when the agent ends, or on SIGTERM, which process
-# 1 would otherwise ignore. A worker must not stop in order then, or its absence would go unnoticed.
+# The container's main process. It ends when no agent arrives in time, or when the agent ends. SIGTERM, which process 1
+# would otherwise ignore, ends it until the agent has come, and is then passed on to that.
 MAIN: Final = f"""\
 import os, signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: os._exit(143))
@@ -39,13 +42,21 @@ try:
     agent, _ = listener.accept()
 except socket.timeout:
     sys.exit("no supervisor has connected")
+signal.signal(signal.SIGTERM, lambda *_: agent.send(bytes(1)))
 listener.close()
 sys.exit(agent.recv(1) != bytes(1))
 """
 
 
 def job_manifest(
-    name: str, run: str, table: KubernetesTable, workers: int, deadline_s: float, *, pull_secrets: Sequence[Object] = ()
+    name: str,
+    run: str,
+    table: KubernetesTable,
+    workers: int,
+    deadline_s: float,
+    *,
+    pull_secrets: Sequence[Object] = (),
+    stop_timeout_s: float = 0.0,
 ) -> Object:
     """The Job, which Kubernetes ends after `deadline_s` in any case. Its pods meet the `restricted` security level."""
     metadata = {"labels": table.labels | {labels.RUN: run, labels.ROLE: "worker"}, "annotations": table.annotations}
@@ -70,7 +81,7 @@ def job_manifest(
         "restartPolicy": "Never",
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
-        "terminationGracePeriodSeconds": 2,
+        "terminationGracePeriodSeconds": math.ceil(max(stop_timeout_s, DEFAULT_STOP_TIMEOUT_S)) + _LEAVING_S,
         "nodeSelector": table.node_selector,
         "imagePullSecrets": [{"name": table.pull_with}] if table.pull_with else list(pull_secrets),
         "tolerations": [parse_toleration(taint) for taint in table.tolerations],

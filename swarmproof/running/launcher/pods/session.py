@@ -53,6 +53,8 @@ class Session:
         self.installation: dict[str, str] | None = None
         self.has_answered = threading.Event()
         self.has_ended = threading.Event()
+        #: Whether the pod has got SIGTERM. If its worker had exited by then, it stays for the final reads.
+        self.is_terminating = False
         #: The agent's error output, once it has ended.
         self.errors = b""
         self._numbers = itertools.count(2, 2)
@@ -122,8 +124,12 @@ class Session:
             self._carry(number)
         elif kind == LOG:
             self._on_log(payload)
+        elif kind == SIGNAL:
+            self.is_terminating = True
         elif kind == EXIT:
             self._report_exit(int(payload))
+            if self.is_terminating:
+                self.close()
         elif kind != HEARTBEAT:
             raise ValueError(f"the agent sends no frame of kind {kind}")
 
