@@ -93,6 +93,9 @@ class _Unscheduled(Pace):
     def returned(self, return_ns: int, greenlet: Any = None) -> None:
         pass
 
+    def add_wait(self, waited_ns: int) -> None:
+        pass
+
 
 _UNSCHEDULED: Final = _Unscheduled()
 _NOT_SENT: Final = Call()
@@ -203,9 +206,9 @@ class Client(BaseClient):
                 self.connect_deadline_s = 0.0  # one attempt, since there is no fault to outlast
 
     def connect(self) -> None:
-        """Connect now instead of with the first request. A failure is recorded, not raised."""
+        """Connect now instead of with the next request, which includes the wait. A failure is recorded, not raised."""
         try:
-            self._open()
+            self.connector.open_ahead(self._open)
         except ConnectFailed:
             pass
 
@@ -301,7 +304,7 @@ class Client(BaseClient):
                 if not connection.is_ready:
                     paused_ns = self._open_for(name, request)
                     if not first_call_ns:  # a request cannot be due after it was first sent
-                        intended_ns += paused_ns
+                        intended_ns += paused_ns - self.connector.take_wait_ns()
                 request_id, data, expected = self._encode(connection.next_id(), request)
                 if exchange is not None:
                     call = Call()
@@ -413,6 +416,7 @@ class Client(BaseClient):
             if self.connector.is_in_push and connection.session.is_leaving:
                 return False  # the push crossed the user's goodbye, after which nothing can be sent
             pace, recording = _UNSCHEDULED, recording.in_role(Role.SETUP)
+        waited_ns = pace.take_wait_ns()  # unnamed limits leave out sends, so the next reply has to show the wait
         intended_ns, call_ns = pace.intended(), 0
         if recording.refuses(name):
             pace.refused()
@@ -421,7 +425,10 @@ class Client(BaseClient):
         failure: RequestFailure | None = None
         try:
             if not connection.is_ready and not self.connector.is_in_push:
-                intended_ns += self._open_for(name, request)
+                is_connected, began_ns = self.connector.is_prepared, monotonic_ns()
+                paused_ns = self._open_for(name, request)
+                intended_ns += paused_ns
+                waited_ns += 0 if is_connected else monotonic_ns() - began_ns - paused_ns
             request_id, data, _ = self._encode(connection.next_id(), request)
             call_ns = monotonic_ns()
             connection.post(request_id, data)
@@ -441,6 +448,8 @@ class Client(BaseClient):
             recording.failed(name, intended_ns, call_ns, return_ns, failure)
             self._give_up(pace, failure, pauses=True)
             return False
+        if waited_ns:
+            pace.add_wait(waited_ns)
         recording.goes_one_way(name, return_ns)
         recording.succeeded(name, intended_ns, call_ns, return_ns)
         if not self.connector.is_in_push:

@@ -268,7 +268,7 @@ class ProtocolUser(User):
             if self.engine_connection is not None:
                 self._live_in_engine(self.engine_connection)
             if self.client.connects_ahead and open_load.has_rate(self):
-                self.client.connect()
+                self.__connect_ahead()
             self.__fan_out()
 
         def fan_in_and_stop() -> None:
@@ -289,6 +289,14 @@ class ProtocolUser(User):
             else:  # a batch for each visit would cost more than its requests
                 slot.on_end = self.client.recording.statistics.flush
             self.client.close()
+
+    def __connect_ahead(self) -> None:
+        """A user that was added for an arrival makes that arrival wait meanwhile."""
+        if isinstance(self.client, Client):  # it counts the wait itself
+            self.client.connect()
+            return
+        with self.client.pace.connecting():
+            self.client.connect()
 
     def _live_in_engine(self, connection: EngineConnection) -> None:
         # A waiting user is stopped at once, a running one is given its stop timeout (`stop`).

@@ -68,7 +68,7 @@ class GrpcClient(BaseClient):
         return lane
 
     def connect(self) -> None:
-        with suppress(RequestFailure):  # the first call will try again, and record it
+        with suppress(RequestFailure), self.pace.connecting():  # the first call will try again, and record it
             self._server.connect()
 
     def close(self) -> None:

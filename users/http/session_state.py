@@ -140,7 +140,8 @@ class SessionState(Verbs):
         connection = self._home.take()
         try:
             if not connection.is_open:
-                connection.open(0.0, self._pool.terms.connection_timeout_s)
+                with self.pace.connecting():
+                    connection.open(0.0, self._pool.terms.connection_timeout_s)
         except (ConnectFailed, NotTaken):
             pass
         finally:

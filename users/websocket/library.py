@@ -15,9 +15,10 @@ import ssl
 from collections import deque
 from functools import partial
 from time import monotonic_ns
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 import websocket
+from gevent import getcurrent
 from locust import User
 from websocket import ABNF
 
@@ -25,6 +26,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
 from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.load.fleet import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
+from swarmproof.load.locust_adapter.task_starts import add_wait, note_request, note_request_end
 from swarmproof.load.locust_adapter.visits.leftovers import close_after_visit
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
 from swarmproof.load.recording.requests import Recording
@@ -41,6 +43,12 @@ _RECONNECT_WITHIN_NS: Final = 3_000_000_000
 _MESSAGES: Final = (ABNF.OPCODE_TEXT, ABNF.OPCODE_BINARY)
 
 
+class _Sent(NamedTuple):
+    name: str
+    intended_ns: int
+    call_ns: int
+
+
 class RecordedWebSocket(websocket.WebSocket):
     """A `websocket.WebSocket` that records the time from each `send` to the `recv` of its reply.
 
@@ -54,7 +62,7 @@ class RecordedWebSocket(websocket.WebSocket):
         super().__init__(**library_options)
         self.name = name
         self._recording = recording
-        self._sent: deque[tuple[str, int]] = deque(maxlen=MAX_UNANSWERED)
+        self._sent: deque[_Sent] = deque(maxlen=MAX_UNANSWERED)
         self._calls = calls or LibraryCalls(recording.request_type)
         self._lost_ns = 0
 
@@ -73,6 +81,8 @@ class RecordedWebSocket(websocket.WebSocket):
                 self._recording.connection_attempt(begun_ns, monotonic_ns(), failure)
             self._calls.refused(self.name)
             raise
+        finally:
+            add_wait(monotonic_ns() - begun_ns)
         with unobserved():
             self._recording.connection_attempt(begun_ns, monotonic_ns())
 
@@ -80,7 +90,8 @@ class RecordedWebSocket(websocket.WebSocket):
     def send_frame(self, frame: ABNF) -> int:
         """Send a frame as the library does. A text or binary frame starts a round trip."""
         if frame.opcode in _MESSAGES:
-            self._sent.append((self.name, monotonic_ns()))
+            now_ns = monotonic_ns()
+            self._sent.append(_Sent(self.name, now_ns - note_request(getcurrent(), now_ns), now_ns))
             self._calls.sent(self, self.name, frame.data)
         try:
             return int(super().send_frame(frame))
@@ -100,18 +111,18 @@ class RecordedWebSocket(websocket.WebSocket):
         except BaseException as error:  # its user is stopped
             self._calls.unanswered(self, is_lost=True)
             while self._sent:
-                name, call_ns = self._sent.popleft()
-                self._recording.interrupted(name, call_ns, Call(), error, call_ns=call_ns)
+                sent = self._sent.popleft()
+                self._recording.interrupted(sent.name, sent.intended_ns, Call(), error, call_ns=sent.call_ns)
             raise
         if opcode in _MESSAGES:
-            name, call_ns = self._sent.popleft() if self._sent else ("message", begun_ns)
-            size = len(frame.data)
+            sent, size = self._oldest(begun_ns), len(frame.data)
             return_ns, reported = monotonic_ns(), error_object_in(frame.data)
             self._calls.answered(self, reported)
             if reported is None:
-                self._recording.succeeded(name, call_ns, call_ns, return_ns, length=size, response=frame.data)
+                note_request_end(getcurrent(), return_ns)
+                self._recording.succeeded(*sent, return_ns, length=size, response=frame.data)
             else:
-                self._failed(name, call_ns, ServerError.of(reported))
+                self._failed(sent, ServerError.of(reported))
         elif opcode == ABNF.OPCODE_CLOSE:
             code = int.from_bytes(frame.data[:2], "big")
             self._lose(ConnectionLost(f"websocket closed by server with code {code}" if code else CLOSED_BY_SERVER))
@@ -120,8 +131,8 @@ class RecordedWebSocket(websocket.WebSocket):
     def close(self, *arguments: Any, **library_options: Any) -> None:
         """Close the connection as the library does. Unanswered messages are recorded as cancelled."""
         while self._sent:
-            name, call_ns = self._sent.popleft()
-            self._recording.cancelled(name, call_ns, call_ns=call_ns)
+            sent = self._sent.popleft()
+            self._recording.cancelled(sent.name, sent.intended_ns, call_ns=sent.call_ns)
         super().close(*arguments, **library_options)
 
     def _fail(self, error: Exception, begun_ns: int = 0) -> None:
@@ -130,9 +141,9 @@ class RecordedWebSocket(websocket.WebSocket):
         if isinstance(error, websocket.WebSocketTimeoutException):
             failure = ReplyTimeout()
             # The others may still be answered.
-            name, call_ns = self._sent.popleft() if self._sent else ("message", begun_ns)
+            sent = self._oldest(begun_ns)
             self._calls.unanswered(self, is_lost=False)
-            self._failed(name, call_ns, failure)
+            self._failed(sent, failure)
             return
         self._lose(ConnectionLost(_reason(error, "connection lost")))
 
@@ -144,11 +155,16 @@ class RecordedWebSocket(websocket.WebSocket):
             operation = self._recording.operation(self.name if self._sent else "message")
             recorder.evidence.observe(NOT_RECONNECTED, operation, f"{operation} kept using a lost connection")
         while self._sent:
-            self._failed(*self._sent.popleft(), failure)
+            self._failed(self._sent.popleft(), failure)
 
-    def _failed(self, name: str, call_ns: int, failure: RequestFailure) -> None:
+    def _oldest(self, begun_ns: int) -> _Sent:
+        """Return the round trip that a `recv` ends. Without one, the time counts from the start of the `recv`."""
+        return self._sent.popleft() if self._sent else _Sent("message", begun_ns, begun_ns)
+
+    def _failed(self, sent: _Sent, failure: RequestFailure) -> None:
         is_unknown = not isinstance(failure, ServerError)
-        self._recording.failed(name, call_ns, call_ns, monotonic_ns(), failure, unknown=is_unknown)
+        note_request_end(getcurrent(), ended_ns := monotonic_ns())
+        self._recording.failed(*sent, ended_ns, failure, unknown=is_unknown)
 
 
 def _reason(error: Exception, what: str) -> str:

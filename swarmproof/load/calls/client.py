@@ -118,7 +118,7 @@ class CallClient(Client):
         if not self.connector.is_prepared:
             self.pace.release()  # or another user's request would be late by this reconnect
         try:
-            self._open()
+            self.connector.open_ahead(self._open, is_for_listening=True)
         except ConnectFailed as failure:  # recorded as "connect"
             if self.connector.is_direct:
                 raise

@@ -8,7 +8,7 @@ there and in readers, where `None` would pass for a login or an empty list.
 
 import contextlib
 import itertools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from random import random
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
@@ -20,6 +20,7 @@ from swarmproof.load.calls.connection_counts import count_connection
 from swarmproof.load.calls.hooks import ConnectionHooks, defines
 from swarmproof.load.calls.start_requests import StartRequests
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, CONNECT_BACKOFF_MAX_S, CONNECT_BACKOFF_S, Opener
+from swarmproof.load.locust_adapter.task_starts import start_delay_ns
 from swarmproof.load.recording.failures import (
     ConnectFailed,
     ConnectionLost,
@@ -48,6 +49,7 @@ class Connector:
         "_client",
         "_dialled_ns",
         "_is_switching",
+        "_needed_ns",
         "_opener",
         "_prepared",
         "_prepared_ns",
@@ -77,6 +79,8 @@ class Connector:
         #: The session for which `on_connect` has completed.
         self._prepared: Any = None
         self._dialled_ns = self._prepared_ns = 0
+        #: Since when a task has waited in `open_ahead`, until a request of `on_connect` has counted that.
+        self._needed_ns = 0
         self._backoff_s = 0.0
         #: The periods in which the latest `set_up` waited although the server owed nothing. No time includes them.
         self.pauses_ns: tuple[tuple[int, int], ...] = ()
@@ -102,6 +106,37 @@ class Connector:
                 self._opener.open(self._connect, 0.0, 0.0, None)
             if not self._client.connection.is_open:  # if it is, another lane may already be preparing its successor
                 return
+
+    def open_ahead(self, open_: Callable[[], None], *, is_for_listening: bool = False) -> None:
+        """Connect with `open_` outside a request. The wait counts in the first request of `on_connect`.
+
+        The wait and all of `on_connect` also count in the task's next request, except when a listener reconnects: its
+        loss is recorded as a failure, and a request may follow much later.
+        """
+        if self.is_prepared or self.is_direct:
+            open_()
+            return
+        pace, began_ns = self._client.pace, monotonic_ns()
+        delays_request = not (is_for_listening and self._prepared_ns)
+        self._needed_ns = needed_ns = began_ns - start_delay_ns()
+        try:
+            with pace.connecting() if delays_request else contextlib.nullcontext():
+                open_()
+        except BaseException as error:
+            if self._needed_ns and ends_a_user(error):
+                self._client.recording.abandon_connection(needed_ns, began_ns)
+            raise
+        finally:
+            self._needed_ns = 0
+        if delays_request and (paused_ns := self.paused_since_ns(began_ns)):
+            pace.add_wait(-paused_ns)
+
+    def take_wait_ns(self) -> int:
+        """Return how long the connection was awaited, if the current request is the first of `on_connect`."""
+        if not (needed_ns := self._needed_ns) or self.preparing is not getcurrent():
+            return 0
+        self._needed_ns = 0
+        return monotonic_ns() - needed_ns - self.paused_since_ns(needed_ns)
 
     def paused_since_ns(self, since_ns: int) -> int:
         """Return how much of `pauses_ns` lies after this time."""

@@ -4,8 +4,8 @@ Every task set, however nested, runs its steps through `TaskSet.execute_next_tas
 are wrapped while tasks are scheduled. Under `--rate` alone, each step is a task. Under a `Load` or `--iterations`, a
 task is one pass through a sequence, or else one step; see `_task_goes_on`.
 
-The delay of a start is added to the requests that the task begins before any of them has ended. The greenlets and
-executor jobs that a task starts are part of it.
+The delay of a start is added to the requests that the task begins before any of them has ended. A wait for a
+connection before them is part of that delay. The greenlets and executor jobs that a task starts are part of the task.
 """
 
 from collections.abc import Callable, Collection
@@ -27,6 +27,8 @@ from swarmproof.load.locust_adapter.users import enclosing_sets, has_steps_left,
 GATE: Final = "scheduled_user"
 #: An attribute that only the greenlets of scheduled tasks have. The requests of all others are never late.
 TASK_PART: Final = "task_part"
+#: The attribute that holds the `GreenletSchedule` of a user that a `Load` has started, already before its first task.
+POOL_GATE: Final = "scheduler_gate"
 _TASK_ENDED_NS: Final = "task_ended_ns"
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
 _ROUNDING_NS: Final = 1_000_000
@@ -42,6 +44,8 @@ class GreenletSchedule:
         self.has_load = has_load
         #: How late the current task started.
         self.lateness_ns = 0
+        #: Whether the user was added for an arrival that it has not started yet.
+        self.holds_arrival = False
         self.is_in_task = False
         #: Whether the next `wait` is the one that follows a task.
         self.is_between_tasks = False
@@ -100,6 +104,8 @@ class _Part:
     #: It was started before any request had ended. Its first one is late, even if a quicker one ends before it runs.
     is_early: bool = False
     has_ended_request: bool = False
+    #: A wait for a connection after the task's first request, which the next request includes.
+    waited_ns: int = 0
 
     def lateness_ns(self, began_ns: int) -> int:
         task = self.task
@@ -232,6 +238,36 @@ def lateness_ns(began_ns: int = 0) -> int:
     return 0 if part is None else part.lateness_ns(began_ns or monotonic_ns())
 
 
+def _held_arrival() -> GreenletSchedule | None:
+    gate: GreenletSchedule | None = getattr(getcurrent(), POOL_GATE, None)
+    return gate if gate is not None and gate.holds_arrival else None
+
+
+def start_delay_ns() -> int:
+    """As `lateness_ns`, but also for a new user whose first task is already due."""
+    return gate.lateness_ns if (gate := _held_arrival()) else lateness_ns()
+
+
+def add_wait(waited_ns: int) -> None:
+    """Add a wait outside any request to the next request of the task that is running or due."""
+    part: _Part | None = getattr(getcurrent(), TASK_PART, None)
+    if gate := _held_arrival():
+        gate.lateness_ns += waited_ns
+    elif part is not None and part.task.first_end_ns:
+        part.waited_ns += waited_ns
+    elif part is not None:
+        part.task.lateness_ns += waited_ns
+
+
+def take_wait_ns() -> int:
+    """Return what `add_wait` has left for the next request only, and remove it."""
+    part: _Part | None = getattr(getcurrent(), TASK_PART, None)
+    if part is None:
+        return 0
+    waited_ns, part.waited_ns = part.waited_ns, 0
+    return waited_ns
+
+
 def is_in_late_task() -> bool:
     """Whether a request of the current greenlet can be late at all. Without a rate, none is."""
     part: _Part | None = getattr(getcurrent(), TASK_PART, None)
@@ -249,6 +285,9 @@ def note_request(greenlet: Any, began_ns: int | None) -> int:
     if began_ns is None:
         return 0
     part.task.user.note_timed_request()
+    if waited_ns := part.waited_ns:
+        part.waited_ns = 0
+        return waited_ns
     return part.task.lateness_ns and part.lateness_ns(began_ns)
 
 

@@ -217,6 +217,13 @@ class Recording:
         else:
             attempts.failed(CONNECT, began_ns, began_ns, ended_ns, failure)
 
+    def abandon_connection(self, needed_ns: int, began_ns: int) -> None:
+        """Record that the user was stopped while its task waited for a connection, before any request."""
+        attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
+        operation = attempts._row(CONNECT)[0]
+        count_request(None, operation, CANCELLED, self.class_name)
+        recorder.latency.cancelled(operation, needed_ns, began_ns, monotonic_ns())
+
     def _shown(self, name: str) -> str:
         is_taken = name == CONNECT and self.reserves_connect and self.role is not Role.CONNECT
         return f"{name} ({'push' if self.role is Role.PUSH else 'request'})" if is_taken else name

@@ -50,8 +50,6 @@ class Gate(GreenletSchedule):
         #: When the current task started; 0 between tasks.
         self.started_ns = 0
         self.has_run_task = False
-        #: Whether the user was added for an arrival that it has not started yet.
-        self.holds_arrival = False
         #: Whether it is to end instead of starting another task, and whether it has begun to end.
         self.is_retiring = self.is_leaving = False
         self._resume: Callable[[int], None] | None = None

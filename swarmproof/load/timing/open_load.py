@@ -12,7 +12,13 @@ import gevent
 from gevent import getcurrent
 
 from swarmproof.load import options
-from swarmproof.load.locust_adapter.task_starts import note_request, note_request_end
+from swarmproof.load.locust_adapter.task_starts import (
+    add_wait,
+    lateness_ns,
+    note_request,
+    note_request_end,
+    take_wait_ns,
+)
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.arrival_queue import ArrivalQueue
 from swarmproof.load.timing.arrivals import Schedule
@@ -77,6 +83,9 @@ class OpenPace(Pace):
         if self._held_ns:
             self._held_ns += worked_ns
 
+    def add_wait(self, waited_ns: int) -> None:
+        """Arrivals that are due meanwhile are late by themselves."""
+
     def refused(self) -> None:
         self.has_yielded = False  # its arrival is used up; with the next one the others have their turn
 
@@ -133,6 +142,12 @@ class TaskPace(Pace):
     def returned(self, return_ns: int, greenlet: Any = None) -> None:
         note_request_end(getcurrent(), return_ns)
         super().returned(return_ns, greenlet)
+
+    def add_wait(self, waited_ns: int) -> None:
+        add_wait(waited_ns)
+
+    def take_wait_ns(self) -> int:
+        return lateness_ns() + take_wait_ns()
 
     def refused(self) -> None:
         gevent.sleep(0)  # the usual pause would keep the user from its next start

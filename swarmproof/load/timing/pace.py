@@ -22,10 +22,15 @@ Think time is `wait_time`, `self.wait()`, and every other pause of a task: `geve
 script. gevent reports such pauses to `Pace.pauses`. Our connections wait for replies without passing through that hook,
 so it costs a request nothing.
 
+A wait for a connection is never think time. If it happens outside a request, as in `client.connect()`, the task's next
+request is due that much earlier (`connecting`).
+
 Greenlets that a task spawns share its client. The timeline is that of the greenlet which used the client last. What
 another one has waited for is unknown, so its request or think time counts from the moment that it asks for it.
 """
 
+import contextlib
+from collections.abc import Iterator
 from time import monotonic_ns
 from typing import Any, Final
 
@@ -58,12 +63,24 @@ _switch: Final = _Greenlet.switch
 class Pace:
     """The intended start times of one user, or of one of its lanes."""
 
-    __slots__ = ("_greenlet", "_pause_end_ns", "_resumed_ns", "departures", "has_yielded", "ready_ns", "returned_ns")
+    __slots__ = (
+        "_greenlet",
+        "_is_connecting",
+        "_pause_end_ns",
+        "_resumed_ns",
+        "_waited_ns",
+        "departures",
+        "has_yielded",
+        "ready_ns",
+        "returned_ns",
+    )
 
     def __init__(self) -> None:
         self._greenlet: Any = None  # the one whose pauses are watched
         self._pause_end_ns = _UNKNOWN_END  # 0 if there was no pause since the last reply
         self._resumed_ns = _NOT_RUNNING
+        self._is_connecting = False
+        self._waited_ns = 0  # see `add_wait`
         #: The intended start of the next request, as far as it is known.
         self.ready_ns = 0
         #: When the last request ended; 0 if it could not be sent.
@@ -120,10 +137,34 @@ class Pace:
         ready_ns = monotonic_ns()
         if 0 < self._pause_end_ns < ready_ns - TIMER_NS:
             ready_ns = self._pause_end_ns
-        self._pause_end_ns = 0
+        ready_ns -= self._waited_ns
+        self._pause_end_ns = self._waited_ns = 0
         if self.ready_ns:
             recorder.think_ns += ready_ns - self.ready_ns
         self.ready_ns = ready_ns
+
+    @contextlib.contextmanager
+    def connecting(self) -> Iterator[None]:
+        """Surround a wait for connections that is not part of a request. Nested blocks count once."""
+        if self._is_connecting:
+            yield
+            return
+        self._is_connecting, began_ns = True, monotonic_ns()
+        try:
+            yield
+        finally:
+            self._is_connecting = False
+            self.add_wait(monotonic_ns() - began_ns)
+
+    def add_wait(self, waited_ns: int) -> None:
+        """Count a wait for the server, which no reply has ended, in the task's next request."""
+        self._waited_ns += waited_ns
+        self._pause_end_ns = _UNKNOWN_END
+
+    def take_wait_ns(self) -> int:
+        """Before a send without a reply: return the wait that `add_wait` must keep for the request after it."""
+        waited_ns, self._waited_ns = self._waited_ns, 0
+        return waited_ns
 
     def returned(self, return_ns: int, greenlet: Any = None) -> None:
         """Note the end of a request. A caller that knows the current greenlet passes it, to save a call."""
@@ -183,6 +224,7 @@ class Pace:
             self._end_work()
         self._resumed_ns = _NOT_RUNNING
         if not self.has_yielded or self._pause_end_ns:
+            self._waited_ns = 0  # no request has depended on that connection
             self._end_pause()  # the think time does not follow a reply
         think_ns = int(seconds * NS_PER_S)
         due_ns = self.ready_ns + think_ns

@@ -82,6 +82,8 @@ __all__ = [
     "warm_up",
 ]
 
+#: Part of "all", but no row: the requests that were due, and still waited for a connection when their users stopped.
+_UNSENT = ""
 #: A request that had waited for less when its user was stopped was on its way.
 UNANSWERED_AFTER_US = 100_000
 
@@ -155,6 +157,7 @@ class LatencyStore:
         self._totals: dict[str, Total] = defaultdict(Total)
         # Of requests that went unanswered: not in `_totals`, for those are what they are compared with.
         self._unanswered: dict[str, Total] = {}
+        self._unsent = Total()
         # By operation and the second in which their users were stopped: how many, and the longest wait in microseconds.
         self._waits: dict[str, dict[int, tuple[int, int]]] = {}
         # Successes without a response time. `_pages` and `_totals` count them too.
@@ -345,6 +348,10 @@ class LatencyStore:
         row = (0, 0, count, -count), checked(response.pack()), checked(service.highest(count).pack())
         self._pages.add(operation, at_s, row)
         self._unanswered.setdefault(operation, Total()).add(row)
+        if self.evidence.role_of(operation) is Role.CONNECT:
+            unsent = (0, 0, count, 0), *row[1:]
+            self._pages.add(_UNSENT, at_s, unsent)
+            self._unsent.add(unsent)
         waits = self._waits.setdefault(operation, {})
         earlier, longest_us = waits.get(at_s, (0, 0))
         waits[at_s] = earlier + count, max(longest_us, response.max_us)
@@ -592,11 +599,12 @@ class LatencyStore:
         has_responses = any(
             role_of(name) is Role.REQUEST or (role_of(name) is Role.PUSH and self.outcomes(name)[OK]) for name in timed
         )
-        return timed if has_responses else names
+        return (timed if has_responses else names) + [_UNSENT] * any(self._unsent.outcomes)
 
     def _totals_of(self, operation: str | None) -> list[Total]:
         names = self._names(operation)
-        return [totals[name] for totals in (self._totals, self._unanswered) for name in names if name in totals]
+        tables = (self._totals, self._unanswered, {_UNSENT: self._unsent})
+        return [totals[name] for totals in tables for name in names if name in totals]
 
 
 def read_deltas(path: Path) -> Iterator[Delta]:
