@@ -52,6 +52,8 @@ class Gate(GreenletSchedule):
         self.has_run_task = False
         #: Whether it is to end instead of starting another task, and whether it has begun to end.
         self.is_retiring = self.is_leaving = False
+        #: Whether it waits for work, or was woken only to end.
+        self.lacks_work = False
         self._resume: Callable[[int], None] | None = None
         self._event_loop = SimpleNamespace(wait=get_hub().switch)
 
@@ -64,8 +66,10 @@ class Gate(GreenletSchedule):
             if self.is_retiring:
                 self.is_leaving = True
                 raise StopUser
+            self.lacks_work = True
             if self._source.next_task(self, is_begun):
                 break
+        self.lacks_work = False
         self.holds_arrival, self.has_run_task, self.started_ns = False, True, monotonic_ns()
         self._source.note_start(self)
 

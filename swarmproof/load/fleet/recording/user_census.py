@@ -22,6 +22,7 @@ from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
+from swarmproof.load.locust_adapter.task_starts import POOL_GATE
 from swarmproof.load.locust_adapter.users import (
     WAITING,
     is_between_tasks,
@@ -159,7 +160,7 @@ class UserCensus:
             return
         has_ended_itself = self._running[class_name] < self._asked.get(class_name, 0)  # or else in a ramp-down
         is_still_counted = False
-        if gate := getattr(greenlet, "scheduler_gate", None):
+        if gate := getattr(greenlet, POOL_GATE, None):
             has_ended_itself = not gate.is_retiring
             if gate.is_retiring or not gate.keeps_think_time:  # a rate adds another user when it needs one
                 self._asked[class_name] -= 1
@@ -222,7 +223,9 @@ def _report_task(class_name: str, name: str, runs: TaskRuns) -> None:
 
 
 def _is_asleep(user: Any) -> bool:
-    """The engine's users are always in the waiting state."""
+    """The engine's users are always in the waiting state. The scheduler wakes a free user in order to end it."""
+    if (gate := getattr(user.greenlet, POOL_GATE, None)) is not None and gate.lacks_work:
+        return True
     return state_of(user) == WAITING and getattr(user, "engine_connection", None) is None
 
 
