@@ -36,6 +36,8 @@ class RunSettings:
     #: The `host` and `port` of each user class, by its name, after the plan was applied.
     hosts: Mapping[str, str | None] = field(default_factory=dict)
     ports: Mapping[str, int | str] = field(default_factory=dict)
+    #: See `LoadInfo.replaced_hosts`.
+    replaced_hosts: Mapping[str, Sequence[str]] = field(default_factory=dict)
     #: The request names that have a threshold, and are therefore exempt from `--max-names`.
     protected_names: Sequence[str] = ()
     #: The test's `LoadProfile`, as JSON.

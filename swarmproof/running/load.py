@@ -19,6 +19,7 @@ from swarmproof.targets.base import Target
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.references import expand
 from swarmproof.targets.runtime.errors import TargetError
+from swarmproof.targets.runtime.process import ChildProcess
 
 
 def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]) -> Load:
@@ -57,6 +58,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         targets=addresses,
         portless_targets=[target.name for target in targets if target.kind == "command" and not target.address],
         links=links,
+        target_pids=lambda: _local_pids(targets),
         is_host_fixed=any(target.why_missed_by(None) is not None for target in targets),
         launch=request.launch,
         options=load.locust_options,
@@ -65,6 +67,11 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         folder=resolved.folder or Path(),
         worker_files=load.files,
     )
+
+
+def _local_pids(targets: Sequence[Target]) -> list[int]:
+    processes = (member.process for target in targets for member in target.members)
+    return [pid for process in processes if isinstance(process, ChildProcess) for pid in process.pids()]
 
 
 def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str, str]:

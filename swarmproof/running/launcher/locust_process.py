@@ -104,6 +104,7 @@ class Load:
     iterations: int | None = None
     class_loads: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # this and the next: see PlanContext
     last_deadline_s: float = 0.0
+    target_pids: Callable[[], Sequence[int]] = tuple  # a function, because a restart changes them
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -181,6 +182,7 @@ class LocustFleet:
             folder=os.path.abspath(load.folder),
             class_loads=load.class_loads,
             last_deadline_s=load.last_deadline_s,
+            target_pids=load.target_pids(),
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
@@ -322,7 +324,8 @@ class LocustFleet:
         options = {name: value for name, value in self._load.options.items() if not name.startswith("metrics")}
         load = replace(self._load, web_port=None, run_time_s=1.0, workers=0)
         arguments += [*_script_arguments(load, options), *self._commander_arguments(run, load)]
-        spec = self._spec("final-reads", task.parent, ReadJob(self._source, arguments, self._context, str(task)))
+        context = self._context._replace(target_pids=load.target_pids())
+        spec = self._spec("final-reads", task.parent, ReadJob(self._source, arguments, context, str(task)))
         return ChildProcess(**spec._asdict(), guard=self._guard)
 
     def role_server(

@@ -9,17 +9,20 @@ import inspect
 import os
 import re
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from locust import FastHttpUser, HttpUser
 
 from swarmproof.load.fleet.startup.jobs import STATED_TCP_VARIABLE
+from swarmproof.load.fleet.startup.target_ports import listening_places
 from swarmproof.load.locust_adapter.users import has_http_fixture
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
+
+_Place = tuple[str, int | None]
 
 
 class UnknownPort(Exception):
@@ -41,14 +44,30 @@ def is_http(user_class: type) -> bool:
 
 
 def point_at_targets(
-    environment: Any, addresses: Sequence[str], links: Mapping[int, int], say: Callable[[str], None]
-) -> None:
-    """`links`: port of a target -> that of its link. `say` gets a line for each change. Errors: UnknownPort."""
+    environment: Any,
+    addresses: Sequence[str],
+    links: Mapping[int, int],
+    say: Callable[[str], None],
+    target_pids: Collection[int] = (),
+) -> dict[str, list[str]]:
+    """Return, by class, the local addresses of a replaced host at which no target listened. Errors: UnknownPort.
+
+    `links`: port of a target -> that of its link. `say` gets a line for each change.
+    """
     # All are read first: a class inherits what is set on its base.
     before = {one: _address_of(one, environment.host or one.host) for one in environment.user_classes}
     without_host = [user_class for user_class in before if not user_class.host]
+    candidates = () if environment.host else addresses
+    declared = _declared_places(candidates, links)
+    undeclared = {one: _places_of(one, old) - declared if candidates else set() for one, old in before.items()}
+    found = listening_places(target_pids) if any(undeclared.values()) else set()
+    replaced = {}
     for user_class, old in before.items():
-        new = _choose(user_class, old, () if environment.host else addresses, links)
+        new = _choose(user_class, old, candidates, links, declared | found)
+        if missing := [f"{name}:{port}" for name, port in undeclared[user_class] - found if name == LOOPBACK and port]:
+            replaced[user_class.__name__] = sorted(missing)
+        elif links and undeclared[user_class] and undeclared[user_class] <= found:
+            say(f"{user_class.__name__} keeps {old}, where a target listens too; faults on links do not apply there")
         if not environment.host:
             user_class.host = new.host
         elif new.port == old.port:
@@ -71,6 +90,7 @@ def point_at_targets(
     if len(hosts) == 1 and not environment.host:
         (environment.host,) = hosts
         environment.parsed_options.host = environment.host
+    return replaced
 
 
 def _is_websocket_assumed(user_class: Any, address: str) -> bool:
@@ -100,17 +120,32 @@ def _address_of(user_class: type, host: str | None) -> _Address:
     return _Address(host, int(str(port)) if has_port else None)
 
 
-def _choose(user_class: type, own: _Address, addresses: Sequence[str], links: Mapping[int, int]) -> _Address:
+def _form_of(user_class: type, own: _Address) -> HostForm | None:
     form = HostForm.parse(own.host) if isinstance(own.host, str) else None
-    if form and not form.scheme and _takes_url(user_class):
-        form = None
-    targets = [target for target in map(HostForm.parse, addresses) if target]
-    listening = {_place(node) for target in targets for node in _nodes(target)} | {(LOOPBACK, port) for port in links}
+    return None if form and not form.scheme and _takes_url(user_class) else form
+
+
+def _places_of(user_class: type, own: _Address) -> set[_Place]:
+    """Return where the class would connect; nothing if it has no host, or its port is unknown."""
     if own.port and own.host:
-        if (place := _place(Node(own.host, own.port))) in listening:
-            return own._replace(port=links.get(own.port, own.port) if place[0] == LOOPBACK else own.port)
-    elif form and not form.is_name_only and all(_place(node) in listening for node in _nodes(form)):
-        return _Address(through_links(str(own.host), links))
+        return {_place(Node(own.host, own.port))}
+    form = _form_of(user_class, own)
+    return set(map(_place, _nodes(form))) if form and not form.is_name_only else set()
+
+
+def _declared_places(addresses: Sequence[str], links: Mapping[int, int]) -> set[_Place]:
+    targets = [target for target in map(HostForm.parse, addresses) if target]
+    return {_place(node) for target in targets for node in _nodes(target)} | {(LOOPBACK, port) for port in links}
+
+
+def _choose(
+    user_class: type, own: _Address, addresses: Sequence[str], links: Mapping[int, int], listening: set[_Place]
+) -> _Address:
+    form, places = _form_of(user_class, own), _places_of(user_class, own)
+    if places and places <= listening:
+        if not own.port:
+            return _Address(through_links(str(own.host), links))
+        return own._replace(port=links.get(own.port, own.port)) if (LOOPBACK, own.port) in places else own
     if not addresses:
         return own
     if not addresses[0]:  # the plan has no default target
@@ -135,7 +170,7 @@ def _nodes(form: HostForm) -> tuple[Node, ...]:
     return tuple(node._replace(port=node.port or default) for node in form.nodes)
 
 
-def _place(node: Node) -> tuple[str, int | None]:
+def _place(node: Node) -> _Place:
     name = node.name.strip("[]").lower()
     return LOOPBACK if name in LOOPBACK_NAMES else name, node.port
 

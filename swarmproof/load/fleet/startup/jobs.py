@@ -46,13 +46,17 @@ class PlanContext(NamedTuple):
     class_loads: Mapping[str, Mapping[str, Any]] = {}
     #: The recovery deadline of the last scheduled fault, in seconds of the load; 0 without one.
     last_deadline_s: float = 0.0
+    #: The targets' processes on this machine, which may listen on more ports than `addresses` has.
+    target_pids: Sequence[int] = ()
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":
         """Restore a context from its JSON form, in which the ports of `links` have become strings."""
         addresses, has_end, links, *others = fields
         context = cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)
-        return context._replace(portless_targets=tuple(context.portless_targets))
+        return context._replace(
+            portless_targets=tuple(context.portless_targets), target_pids=tuple(context.target_pids)
+        )
 
 
 @dataclass(frozen=True)

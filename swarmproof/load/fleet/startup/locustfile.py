@@ -50,7 +50,10 @@ def apply_plan(
     ):
         refuse("Locust's own settings name a host, which may not lead to the target; set it in [load] or with --host")
     try:
-        point_at_targets(environment, context.addresses, context.links, (lambda line: None) if worker else say)
+        announce = (lambda line: None) if worker else say
+        pids = () if worker else context.target_pids  # a worker gets the master's hosts with its users
+        replaced = point_at_targets(environment, context.addresses, context.links, announce, pids)
+        replace(RunSettings.of(environment.parsed_options), replaced_hosts=replaced).store(environment.parsed_options)
     except UnknownPort as error:
         refuse(str(error))
     without = (
