@@ -23,12 +23,12 @@ from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.web import login
 from swarmproof.load.fleet.web.form_fields import describe_form, form_actions
 from swarmproof.load.fleet.web.form_values import StartForm
-from swarmproof.load.fleet.web.panels import PANELS, chart_faults
+from swarmproof.load.fleet.web.panels import PANELS, chart_faults, verdict_panel
 from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.default_options import reuse_form_options
-from swarmproof.load.locust_adapter.html_report import compile_report_once
+from swarmproof.load.locust_adapter.html_report import compile_report_once, extend_html_report
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
 from swarmproof.load.locust_adapter.web.application import wrap_view
@@ -38,7 +38,7 @@ from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
 from swarmproof.records.run_directory import REPORT_HTML
-from swarmproof.report.pages.locust_sections import tables_html
+from swarmproof.report.pages.locust_sections import locust_sections, tables_html
 from swarmproof.report.pages.page import TEMPLATES, render
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.services import fault_logs
@@ -130,6 +130,13 @@ def attach(environment: Any, live: Live) -> None:
 
     if is_planned(options):  # imported at the first press of a fault button, they would stall the load like an outage
         import_module("swarmproof.faults.catalogue").CATALOGUE.usable()
+
+    def report_sections(theme: str) -> str:
+        if not has_request_context():  # `--html` is written as Locust exits
+            return str(environment.swarmproof.html_sections(theme))
+        return locust_sections(live.store.measured(), live.run, theme, verdict_panel(live))
+
+    extend_html_report(report_sections)
 
     def note_stop_button(**_: Any) -> None:
         if has_request_context():  # the run time and thresholds stop a test from greenlets of their own

@@ -147,9 +147,11 @@ def test_percentiles_sort_by_value_in_the_tab_and_in_locusts_report(tmp_path: Pa
         page.get_by_role("tab", name="Verdict").click()
         page.get_by_role("button", name="Stop").click()
         expect(page.get_by_role("cell", name="VALID", exact=True)).to_be_visible()
+        verdict = page.get_by_role("table", name="Verdict").inner_text()
         page.get_by_role("tab", name="Statistics").click()
         expect(page.locator("#swarmproof-panel")).to_be_empty()
 
         page.goto(f"{ui.origin}/x/stats/report")
         sort_by_the_median(page)
+        assert page.get_by_role("table", name="Verdict").inner_text() == verdict
         assert browser.complaints == []
