@@ -13,9 +13,9 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.pages.locust_sections import tables_html
 from swarmproof.report.topics.table import names_with_total, percentile_table
-from tests.load.fleet.web.guarded_ui import guarded_ui
 from tests.load.fleet.web.test_view import SECOND, extension_of
 from tests.support.browser import chromium, keep
+from tests.support.real_runs import RealRun
 
 #: Neither the names nor the texts of the times are in the order of the values. `rare` has too few for a median.
 SCRIPT = """
@@ -119,14 +119,10 @@ def sort_by_the_median(page: Page) -> Locator:
 @pytest.mark.extended
 def test_percentiles_sort_by_value_in_the_tab_and_in_locusts_report(tmp_path: Path) -> None:
     (tmp_path / "script.py").write_text(SCRIPT)
-    with (
-        guarded_ui(
-            tmp_path, "locust", "-f", "script.py", "--threshold", "p99<9s", "--tolerate", "lag", base="/x"
-        ) as ui,
-        chromium(tmp_path / "profile") as browser,
-    ):
+    with RealRun(tmp_path) as run, chromium(tmp_path / "profile") as browser:
+        run.start("script.py", "--threshold", "p99<9s", "--tolerate", "lag", command="locust", rate=None, web=True)
         page = browser.page()
-        page.goto(f"{ui.origin}/x/")
+        page.goto(run.web_url)
         page.get_by_role("button", name="Start").click()
         page.get_by_role("tab", name="Percentiles").click()
         table = sort_by_the_median(page)
@@ -140,7 +136,7 @@ def test_percentiles_sort_by_value_in_the_tab_and_in_locusts_report(tmp_path: Pa
         page.keyboard.press("Enter")
         expect(medians(table)).to_have_text(["12.0ms", "1.20s", "900us", "–"])
 
-        released = ui.send("GET", "/x/stats/requests").json()["extended_stats"][0]["data"]
+        released = page.request.get(f"{run.web_url}/stats/requests").json()["extended_stats"][0]["data"]
         times = {row["time"]: row["mid"] for row in released if row["operation"] == "GET c"}
         assert times == pytest.approx({"response": 900, "service": 900}, rel=0.01)
 
@@ -151,7 +147,7 @@ def test_percentiles_sort_by_value_in_the_tab_and_in_locusts_report(tmp_path: Pa
         page.get_by_role("tab", name="Statistics").click()
         expect(page.locator("#swarmproof-panel")).to_be_empty()
 
-        page.goto(f"{ui.origin}/x/stats/report")
+        page.goto(f"{run.web_url}/stats/report")
         sort_by_the_median(page)
         assert page.get_by_role("table", name="Verdict").inner_text() == verdict
         assert browser.complaints == []
