@@ -140,7 +140,7 @@ def test_a_run_of_run_plan_is_repeated(tmp_path, monkeypatch, plan):
 
 
 def test_a_step_of_a_search_is_repeated(tmp_path):
-    search = ["--threshold", "p50 < 5s", "--max-users", "2", "--warm-up", "1s", "--hold", "2s", "-o", "shop=a b"]
+    search = ["--threshold", "p50 < 5s", "--max-users", "1", "--warm-up", "1s", "--hold", "4s", "-o", "shop=a b"]
     real_run(tmp_path, "my shop.py", *search, "-H", "tcp://127.0.0.1:1", command="capacity")
     (page,) = tmp_path.glob(f"runs/2*/001-*/{REPORT_HTML}")
     users = {json.dumps(user) for user in take_users(tmp_path)}

@@ -32,7 +32,7 @@ _OF_LOAD: Final = (
     *(*_USERS, *_RUN_TIME, *_WEB, *_LOAD_SWITCHES, "--processes", "--master-bind-host", "--master-bind-port"),
     *("--master-host", "--master-port", "--expect-workers", "--expect-workers-max-wait", "--exit-code-on-error"),
     *("--csv", "--html", "--json-file", "--logfile", "--junit-xml", "--run-dir", "--metrics-port", "--metrics-host"),
-    *("--rate", "--arrivals", "--iterations", "--depth", "--threshold", "--tolerate"),
+    *("--rate", "--arrivals", "--iterations", "--depth", "--threshold", "--tolerate", "--performance-report"),
 )
 _SWITCHES: Final = frozenset({*_WEB_SWITCHES, *_LOAD_SWITCHES})
 #: The fields of the start form that are options of `swarmproof run` itself. It takes the others with -o.
