@@ -67,22 +67,42 @@ class Recorder:
         self._latency_log: LatencyLog | None = None
         self._events: EventLog | None = None
         self._events_path: Path | None = None
+        #: Whether `events` are being kept for users, and not only for the ledger blocks of setups and listeners.
+        self._has_users = False
+        #: Whether a test is being prepared, which has no run directory yet.
+        self.is_holding = False
 
     @property
     def events(self) -> EventLog | None:
         """What is done with more than single keys. Its file begins with the first use: most runs have none."""
-        if self._events is None and self._events_path is not None:
-            self._events = EventLog(self._events_path, self._events_path.stem)
+        return (self._events or self.ledger_events) if self._has_users else None
+
+    @property
+    def ledger_events(self) -> EventLog | None:
+        """The same log as `events`. Unlike that, it also exists while a test is prepared, and in a master."""
+        if self._events is None and ((path := self._events_path) or self.is_holding):
+            self._events = EventLog(path, path.stem if path else "")
         return self._events
 
-    def keep_events(self, run: RunDirectory, process: str) -> None:
-        """From now on `events` go to this run directory; `start` does it too."""
+    def hold_events(self) -> None:
+        """Begin to prepare a test. Its `ledger_events` are held until `keep_events`, or dropped by `stop`."""
         self._end_events()
-        self._events_path = run.events_dir / f"{process}.msgpack"
+        self.is_holding = True
+
+    def keep_events(self, run: RunDirectory, process: str, *, has_users: bool = True) -> None:
+        """From now on `events` go to this run directory, after those that were held; `start` does it too."""
+        path = run.events_dir / f"{process}.msgpack"
+        if self.is_holding and self._events:
+            self._events.store_in(path, process)
+        else:
+            self._end_events()
+        self._events_path, self._has_users, self.is_holding = path, has_users, False
 
     def start(self, directory: Path | str, process: str) -> None:
         """Begin a run: from now on everything goes to files named ``process`` in that run directory."""
-        self.stop()
+        if not self.is_holding:
+            self._end_events()
+        self._end_run()
         warm_up()
         self.run = RunDirectory(Path(directory))
         self.process = process
@@ -147,6 +167,9 @@ class Recorder:
     def stop(self) -> None:
         """End the run: flush and close the files."""
         self._end_events()
+        self._end_run()
+
+    def _end_run(self) -> None:
         if self.run is None:
             return
         self.gather()
@@ -163,6 +186,7 @@ class Recorder:
         if self._events:
             self._events.close()
         self._events = self._events_path = None
+        self._has_users = self.is_holding = False
 
 
 recorder = Recorder()

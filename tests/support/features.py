@@ -201,6 +201,10 @@ FEATURES = {
         "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[headless-few]",
         "ground_truth/ledgers/test_runs.py::test_ledgers_agree_with_the_log[plan-all]",
     ),
+    "ledger blocks in setups": (
+        "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[http-0-healthy]",
+        "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[rpc-2-forgetful]",
+    ),
     "values": (
         "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-plain-entries]",
         "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-empties]",

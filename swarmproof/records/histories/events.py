@@ -71,7 +71,7 @@ _made: Final = partial(tuple.__new__, RecordedEvent)
 class EventLog(RecordLog):
     """Writer of one process's file. Not shared between processes."""
 
-    def __init__(self, path: Path, process: str) -> None:
+    def __init__(self, path: Path | None, process: str) -> None:
         super().__init__(path, MAGIC, FORMAT_VERSION, process)
         self._subjects: dict[tuple[Any, ...], int] = {}
 

@@ -1,6 +1,7 @@
 """Ledgers in the event history (events.py): the model is "ledger" and the key is the ledger's name.
 
-    declare  {"format": 3, "within_s": 30.0, "follows": "orders", "refused": [503]}; any process may repeat it
+    declare  {"format": 3, "within_s": 30.0, "follows": "orders", "refused": [503]}; the reader's comes first,
+             before the load, and any process may repeat it
     write    the ref, or [ref, id, attempts] once acknowledged; `error` is its block's trace (`block_traces.py`);
              a fourth item is the entry's value (`entry_values.py`)
     change   [ref or id, value]; a third item, true, says that an earlier attempt may still take effect

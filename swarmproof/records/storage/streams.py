@@ -1,5 +1,6 @@
 """The msgpack stream that each process writes its history to: a header, then invocations and completions."""
 
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -8,28 +9,77 @@ from typing import BinaryIO
 
 import msgpack
 
-from swarmproof.records.storage.appending import Appender
+from swarmproof.records.storage.appending import Appender, error_name, note_stopped
 from swarmproof.records.storage.formats import check_version
 from swarmproof.records.storage.salvage import note_damage, salvaging
 
 #: Completions are buffered up to this many bytes: losing one only widens an interval, never falsifies it.
 COMPLETION_BUFFER_BYTES = 64 * 1024
+#: More held records than this go to a temporary file without a name.
+_HELD_IN_MEMORY_BYTES = 1 << 20
 
 
 class HistoryError(Exception):
     """A history cannot be read, or has operations that its workload does not. The text says where."""
 
 
-class RecordLog:
-    """Writer of one process's file of records: a header, then calls and their outcomes. It stops at its first error."""
+class _HeldRecords:
+    """Keeps records until their file is known. Like an `Appender`, it stops at its first error and raises none."""
 
-    def __init__(self, path: Path, magic: str, version: int, process: str) -> None:
+    def __init__(self) -> None:
+        self._spool = tempfile.SpooledTemporaryFile(_HELD_IN_MEMORY_BYTES)  # noqa: SIM115  (see `close`)
+        self._error = ""
+
+    def write(self, records: bytes | bytearray) -> None:
+        try:
+            if not self._error:
+                self._spool.write(records)
+        except OSError as error:
+            self._error = error_name(error)
+
+    def move_to(self, file: Appender, path: Path) -> None:
+        try:
+            self._spool.seek(0)
+            while not self._error and (records := self._spool.read(_HELD_IN_MEMORY_BYTES)):
+                file.write(records)
+        except OSError as error:
+            self._error = error_name(error)
+        self.close()
+        if self._error:
+            note_stopped(path, self._error)
+            file.close()
+
+    def close(self) -> None:
+        with suppress(OSError):
+            self._spool.close()
+
+
+class RecordLog:
+    """Writer of one process's file of records: a header, then calls and their outcomes. It stops at its first error.
+
+    Without a path, it holds its records until `store_in` is called.
+    """
+
+    def __init__(self, path: Path | None, magic: str, version: int, process: str) -> None:
         self._packer = msgpack.Packer(autoreset=True)
-        self._file = Appender(path)
+        self._format = magic, version
+        self._file: Appender | _HeldRecords = _HeldRecords() if path is None else self._open(path, process)
         self._buffer = bytearray()
         self._next_id = 1
         self.on_close: list[Callable[[], None]] = []
-        self._file.write(self._packer.pack([magic, version, process, time.monotonic_ns(), time.time_ns()]))
+
+    def _open(self, path: Path, process: str) -> Appender:
+        file = Appender(path)
+        file.write(self._packer.pack([*self._format, process, time.monotonic_ns(), time.time_ns()]))
+        return file
+
+    def store_in(self, path: Path, process: str) -> None:
+        """Write the held records, and all later ones, to this file."""
+        held = self._file
+        assert isinstance(held, _HeldRecords)
+        self.flush()
+        self._file = self._open(path, process)
+        held.move_to(self._file, path)
 
     def _add_completion(self, record: bytes) -> None:
         self._buffer += record

@@ -67,7 +67,10 @@ def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: 
     if len(times_s) < len(marks):  # earlier releases, and writes that were found without an acknowledgement
         verb, times_s = "sent", [mark.at_s for mark in marks]
     first, last = f"{min(times_s):.1f}", f"{max(times_s):.1f}"
-    return f", {verb} {first if first == last else f'{first} to {last}'} s into the run{fault_period}"
+    when = f"{first if first == last else f'{first} to {last}'} s into the run"
+    if min(times_s) < 0:  # in a setup
+        when = "before the load" if max(times_s) < 0 else f"from before the load to {last} s into it"
+    return f", {verb} {when}{fault_period}"
 
 
 def known_counts(verdict: StoredVerdict) -> str:

@@ -248,6 +248,8 @@ class LedgerHistory:
     problem_detail: Message | None = None
     #: The advice that the reader's reports end with.
     next_steps: list[str] = field(default_factory=list)
+    #: When its reader began, after the setups.
+    declared_ns: int = 0
 
     def set_problem(self, problem: ReadProblem, detail: str | None = None) -> None:
         text = str(detail or "")
@@ -326,6 +328,7 @@ def _complete(ledger: LedgerHistory, events: list[Event]) -> None:
             ledger.reads_may_be_stale = bool(event.value.get("reads_may_be_stale"))
             continue
         within_s, follows = event.value.get("within_s"), event.value.get("follows")
+        ledger.declared_ns = ledger.declared_ns or event.call_ns
         ledger.within_s = None if within_s is None else float(within_s)
         ledger.refused_statuses += map(int, event.value.get("refused", ()))
         ledger.follows = None if follows is None else str(follows)

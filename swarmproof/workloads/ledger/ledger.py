@@ -145,7 +145,8 @@ class Ledger:
         began_ns, request = read_began(self.name, key) if since is None else (int(since * 1e9), "")
         # A `listen` function runs in the master, which has no users' records.
         has_users = recorder.events is not None or self.follows is not None
-        if log := self.writer_for("saw", is_edit=True).log if has_users else LedgerFinalReader.log_of(self.name):
+        readers_log = None if has_users else LedgerFinalReader.log_of(self.name)
+        if log := readers_log or self.writer_for("saw", is_edit=True).log:
             log.saw(key, values, time.monotonic_ns() - began_ns if began_ns else None, redact(request))
 
     def _values_of(self, value: object, call: str) -> Values:

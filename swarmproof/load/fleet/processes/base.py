@@ -130,6 +130,8 @@ class RunExtension:
 
     def _before_test_start(self, **_: Any) -> None:
         listener_errors.write_to(None)
+        if not recorder.is_holding:  # or else it holds the ledger blocks of this test's setups
+            recorder.hold_events()
         recorder.metrics.take()  # added between tests; those of the script's `test_start` listeners count
         recorder.latency.stopped_ns = None
         if self.settings.is_recorded or needs_records(self.environment):
@@ -151,6 +153,10 @@ class RunExtension:
         self._recorded_run = (recorder.run or getattr(self, "run", None)) if self.is_recording else None
         if run := self._recorded_run:
             listener_errors.write_to(lambda evidence: self._write_apart(run, {"evidence": evidence}))
+            if not self.loading:
+                recorder.keep_events(run, f"master-{self.process_id}", has_users=False)
+        else:
+            recorder.stop()
 
     def _on_test_stopping(self, **_: Any) -> None:
         """Mark the end of the load when the users are told to stop, however long they then take."""
@@ -189,6 +195,8 @@ class RunExtension:
         at_once(self._tick())  # no replies are left to read, and a shutdown must not interrupt this
         if self.loading:
             self.loading.stop()
+        else:
+            recorder.stop()
         self._report()
         self._end()
 

@@ -1,6 +1,7 @@
 """Runs the setups of each test in a master or local runner, and their clean-ups in reverse order.
 
 Locust's test does not begin until they have succeeded, so none of its clocks, statistics and listeners sees them.
+The recorder holds their ledger blocks until then.
 """
 
 import contextlib
@@ -27,6 +28,7 @@ from swarmproof.load.locust_adapter.membership.start_gate import gate_starts, sk
 from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.locust_adapter.runners import note_unhandled_exception
 from swarmproof.load.own_options import own_option
+from swarmproof.records.recorder import recorder
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run.setup_status import SetupStatus
 from swarmproof.records.run_directory import RunDirectory
@@ -77,6 +79,7 @@ class SetupPhase:
         self._on_begin()
         self.clean_up()  # of a test that was stopped before it was recorded
         SETUPS.replace({})
+        recorder.hold_events()
         for listener in SETUPS.before:
             listener(environment=self._environment)
         self._greenlets, SETUPS.run_now = {}, self._run_now

@@ -33,6 +33,8 @@ _MAX_COUNTED: Final = 10_000
 _MAX_EQUAL_ROWS: Final = 10
 #: What Locust's log format begins with.
 _LOG_TIME: Final = re.compile(rf"^{MARK}\[\d{{4}}-[-\d :,]+\] ")
+#: Whether a supervisor follows the log of this process.
+_is_followed = False
 
 
 class _MarkedStream:
@@ -65,6 +67,8 @@ class _MarkedStream:
 @contextlib.contextmanager
 def marking_script_output() -> Iterator[None]:
     """Around Locust's `main`. Standard output stays marked afterwards, for the script's `atexit` functions."""
+    global _is_followed
+    _is_followed = True
     locust_folder = import_module("locust").__path__[0] + os.sep
     plain = sys.stderr
     out, err = _MarkedStream(sys.stdout), _MarkedStream(sys.stderr)
@@ -112,6 +116,13 @@ def announce_setup(line: str) -> None:
 def announce_warning(line: str) -> None:
     """In a Locust process: have the supervisor print a warning at once."""
     _announce(WARNING_MARK, line)
+
+
+def warn_on_console(logger: logging.Logger, line: str) -> None:
+    """Log a warning. If the log goes to a supervisor, have that print it too."""
+    logger.warning("%s", line)
+    if _is_followed:
+        announce_warning(line)
 
 
 def _announce(mark: str, line: str) -> None:

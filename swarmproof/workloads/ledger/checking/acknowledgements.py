@@ -33,7 +33,9 @@ def nothing_acknowledged(audit: Audit) -> Iterator[Uncertainty]:
     """Without an acknowledged write or edit, nothing could be lost."""
     if ACKNOWLEDGED in audit.outcomes or audit.step_counts.get("changes") or audit.step_counts.get("deletions"):
         return
-    if leader := audit.ledger.follows:
+    if audit.before_listener:
+        why = Message("all acknowledged writes were made before the listener began", "write in the tasks too")
+    elif leader := audit.ledger.follows:
         why = audit.obstacle or audit.leader_gap or Message(f"nothing was found in {leader}, so nothing had to follow")
     else:
         why = why_unacknowledged(audit.writes)

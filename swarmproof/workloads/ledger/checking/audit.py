@@ -22,7 +22,7 @@ from swarmproof.workloads.ledger.checking.entries import Entries
 from swarmproof.workloads.ledger.checking.entry_audit import EntryAudit
 from swarmproof.workloads.ledger.checking.indeterminate import reopen
 from swarmproof.workloads.ledger.checking.tally import Tally, tally
-from swarmproof.workloads.ledger.history import INDETERMINATE, LedgerHistory, ReadProblem
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, LedgerHistory, ReadProblem
 
 
 class Audit:
@@ -47,7 +47,13 @@ class Audit:
         self.reopened = reopen(ledger.steps, asked)
         self.entries: Entries = leader.entries if leader else Entries(ledger)
         self.step_counts = self.entries.counts() if self.how.has_values or ledger.steps else {}
+        #: The rows of the writes that were made before its `listen` function began, and so need no message.
+        self.before_listener: list[int] = []
         self.outcomes: Ints = self._outcomes()
+        if self.how.reconnections is not None:
+            is_early = np.asarray(self.writes.call_ns)[: len(self.outcomes)] < ledger.declared_ns
+            self.before_listener = np.flatnonzero(is_early & (self.outcomes == ACKNOWLEDGED)).tolist()
+            self.outcomes[self.before_listener] = INDETERMINATE
         self.tally: Tally | None = None
         self.edits: EntryAudit | None = None
         #: By kind, in the order of their steps.
@@ -97,7 +103,7 @@ class Audit:
         if not self.leader or self.how.has_values:  # an entry that may have been deleted need not exist
             released = entries.rows[entries.having(entries.deletions()) & (entries.rows >= 0)].tolist()
             required[released] = np.maximum(required[released], INDETERMINATE)
-        counted = replace(tally(self.writes, required, read), released=released)
+        counted = replace(tally(self.writes, required, read), released=[*released, *self.before_listener])
         if counted.is_ambiguous:
             return Message("the reader's values match both refs and ids", "use refs that cannot be mistaken for ids")
         self.tally, final = counted, read.as_step()

@@ -114,7 +114,9 @@ def sentence(discrepancy: Discrepancy, writes: Writes, asked: Asked) -> str:
 
 
 def when_sent(step: Step, asked: Asked) -> str:
-    return f"sent at {seconds(step.call_ns, asked):.3f} s, {relative_to_fault(step.call_ns, asked)}".removesuffix(", ")
+    at_s = seconds(step.call_ns, asked)
+    when = f"{-at_s:.3f} s before the load" if at_s < 0 else f"at {at_s:.3f} s"
+    return f"sent {when}, {relative_to_fault(step.call_ns, asked)}".removesuffix(", ")
 
 
 def entries(count: int, adjective: str = "") -> str:

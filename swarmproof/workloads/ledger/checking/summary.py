@@ -281,6 +281,8 @@ def _unchecked_duplicates(audit: Audit, facts: Mapping[str, Any], *, by_own_id: 
 
 def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]:
     name, how, edits = audit.name, audit.how, audit.edits
+    if count := len(audit.before_listener):
+        yield f"the messages of {name} for {plural(count, 'write')} made before its listener began, as in a setup"
     if how.reconnections:
         yield f"what {name} was sent while its listener reconnected ({plural(how.reconnections, 'time')})"
     if not (edits and edits.values.compared):

@@ -137,7 +137,7 @@ class Proof:
         """Whether no further attempt is needed."""
         if reader.ledger.driver is not None:
             return bool(reader.ledger.driver.prove(reader))
-        writes = [write for write in writes if write.status == OK]
+        writes = [write for write in writes if write.status == OK and reader.can_find(write)]
         reader.fields.update(name for write in writes for name, _ in fields_of(write.values))
         if reader.ledger.lookup is None:
             return self._try(reader, writes)

@@ -18,6 +18,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.records.histories.entry_values import Values, selected
 from swarmproof.records.histories.ledgers import as_text
+from swarmproof.records.histories.operations import FAIL
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
 from swarmproof.workloads.ledger.readers.listener import Listener
@@ -32,7 +33,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
 )
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
 from swarmproof.workloads.ledger.readers.read_trace import Trace
-from swarmproof.workloads.ledger.readers.read_writes import REF_PREFIX, Write, cooperatively
+from swarmproof.workloads.ledger.readers.read_writes import GENERATED_REF, REF_PREFIX, Write, cooperatively
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 
 if TYPE_CHECKING:
@@ -98,8 +99,11 @@ class Reader:
         self.is_proved = False
         #: Its lookup finds refs, although the writes have ids.
         self.ignores_ids = False
-        #: Values that were listed before the users started.
+        #: Earlier writes were made by setups and by listeners of `test_start`.
+        self.began_ns = time.monotonic_ns()
+        #: Values that were listed before the users started, and how often each was listed again.
         self.baseline: set[str] = set()
+        self._repeated_in_baseline = Counter[str]()
         #: How many rows that were, if the whole list was read in time.
         self.baseline_rows: int | None = None
         #: The beginnings of the refs that were generated for this ledger and no other.
@@ -135,8 +139,28 @@ class Reader:
             for value, _ in self._values(client, snapshot):
                 if time.monotonic() >= deadline or snapshot.rows > MAX_BASELINE_ROWS:
                     return
+                if value in self.baseline:
+                    self._repeated_in_baseline[value] += 1
                 self.baseline.add(value)
         self.baseline_rows = snapshot.rows
+
+    def remove_from_baseline(self, writes: Iterable[Write]) -> None:
+        """Leave only old rows in the baseline, although the setups had made their writes when it was read.
+
+        A ref that the script chose stays if its write was refused or it was listed twice: an earlier test may have
+        stored it.
+        """
+        for write in (write for write in writes if write.sent_ns < self.began_ns):
+            for value in self.baseline & {write.ref, write.key}:
+                repeats = self._repeated_in_baseline[value]
+                if GENERATED_REF.fullmatch(value) or not (repeats or write.status == FAIL):
+                    self.baseline.remove(value)
+                    if self.baseline_rows is not None:
+                        self.baseline_rows -= 1 + repeats
+
+    def can_find(self, write: Write) -> bool:
+        """Return False for a write whose message was sent before the listener began."""
+        return self.listener is None or write.sent_ns >= self.began_ns
 
     def read(self, writes: Sequence[Write], *, until_found: bool = False) -> Snapshot:
         """`until_found`: abandon a long list once it has shown one of the writes."""

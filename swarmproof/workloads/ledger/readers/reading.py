@@ -192,6 +192,8 @@ class FinalRead:
             self.is_settled = began - self._changed_at > quiet_s
 
     def _is_required(self, write: Write) -> bool:
+        if not self.reader.can_find(write):
+            return False
         if self._parent is None or write.ref in self._edits.optional:
             return write.status == OK
         return self._parent._has(write)
@@ -419,7 +421,7 @@ class LedgerFinalReader(FinalReader):
         self._readers = {name: Reader(ledger, phase.environment) for name, ledger in self.ledgers.items()}
         for name, ledger in self.ledgers.items():
             follows = ledger.follows.name if ledger.follows else None
-            LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows)
+            LedgerLog(self._log, name).declare(within_s=ledger.within_s, follows=follows, refused=ledger.refused)
         LedgerFinalReader._open_log = self._log
         self._listeners = [one.listener for one in self._readers.values() if one.listener]
         gevent.joinall([gevent.spawn(one.wait_until_connected) for one in self._listeners])
@@ -472,6 +474,7 @@ class LedgerFinalReader(FinalReader):
         prefixes = own_prefixes(writes)
         for name, reader in self._readers.items():
             reader.prefixes = prefixes[reader.origin]
+            reader.remove_from_baseline(writes[reader.origin])
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
             reads[name] = FinalRead(
                 reader, writes[reader.origin], parent, faults_ns, expected[reader.origin], restarts=restarts

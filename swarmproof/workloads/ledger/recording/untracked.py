@@ -5,6 +5,7 @@ Their words may be secrets. They stay in memory as digests, and only the refs an
 
 import contextlib
 import functools
+import math
 import re
 import time
 import zlib
@@ -19,6 +20,7 @@ from locust import events
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.recording.observers import is_observing
+from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.records.clock import read_clock, shift_ns
 from swarmproof.records.histories.ledgers import OutsideRequests
@@ -116,7 +118,21 @@ class Untracked:
         self._reading: dict[Any, list[CallOutcome]] = {}
         #: By a request's identity, how often one read has sent it at most.
         self._of_readers = Counter[int]()
+        #: When the setups ended (monotonic), if they have had a block; otherwise 0.
+        self._setups_until_ns: float = 0
         SKIPPED.clear()
+
+    def follow_setups(self) -> None:
+        """Also collect the requests of the setups, from their first block on."""
+        self._setups_until_ns = math.inf
+        subscribe(self.on_attempt, Moment.BEGUN)
+
+    def on_test_start(self, **_: Any) -> None:
+        if self._setups_until_ns:
+            self._setups_until_ns = time.monotonic_ns()
+        else:
+            self.reset()
+        subscribe(self.on_attempt, Moment.BEGUN)
 
     @contextlib.contextmanager
     def reading(self) -> Iterator[None]:
@@ -137,7 +153,7 @@ class Untracked:
             if len(of_read) < _MAX_PENDING:
                 of_read.append(call)
             return
-        if call.in_block or is_observing():
+        if call.in_block or (is_observing() and self._setups_until_ns != math.inf):
             return
         kind = _kind_of(call)
         if len(self._seen) >= _MAX_KINDS and kind not in self._seen:
@@ -200,7 +216,9 @@ class Untracked:
                 found = [(by_digest[word], place) for word, place in request.words if word in by_digest]
                 traits = list(dict.fromkeys(place for _, place in request.words))[:_MAX_TRAITS]
                 named += [[*pair, request.ended_ns, bool(request.has_succeeded), traits] for pair in found]
-                if not found and request.has_succeeded is not False:
+                # Setups usually go on to prepare other data, which would put all their earlier writes in doubt.
+                is_preparation = request.sent_ns < self._setups_until_ns and kind.method != "DELETE"
+                if not (found or is_preparation) and request.has_succeeded is not False:
                     unnamed.append(request)
             done = [request for request in unnamed if request.has_succeeded]
             yield OutsideRequests(
@@ -224,11 +242,7 @@ UNTRACKED: Final = Untracked()
 @functools.cache
 def collect_untracked() -> None:
     """In each test of this process, from now on."""
-
-    def on_test_start(**_: Any) -> None:
-        UNTRACKED.reset()
-        subscribe(UNTRACKED.on_attempt, Moment.BEGUN)
-
-    events.test_start.add_listener(on_test_start)
+    SETUPS.before.append(lambda **_: UNTRACKED.reset())
+    events.test_start.add_listener(UNTRACKED.on_test_start)
     events.report_to_master.add_listener(UNTRACKED.on_report_to_master)
     events.worker_report.add_listener(UNTRACKED.on_worker_report)

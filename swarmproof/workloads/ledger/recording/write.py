@@ -7,10 +7,13 @@ import sys
 from collections import defaultdict
 from collections.abc import Hashable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.load.fleet.setups.registry import SETUPS
+from swarmproof.load.fleet.startup.script_output import warn_on_console
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending, pack_reply
@@ -40,7 +43,7 @@ from swarmproof.workloads.ledger.recording.blocks import (
     follow_spawned_work,
 )
 from swarmproof.workloads.ledger.recording.opaque_clients import native_http_client, notice_opaque_clients
-from swarmproof.workloads.ledger.recording.untracked import note_write
+from swarmproof.workloads.ledger.recording.untracked import UNTRACKED, note_write
 
 logger = logging.getLogger(__name__)
 
@@ -94,13 +97,14 @@ class Writer:
     def __init__(self, name: str, statuses: Statuses, within_s: float | None) -> None:
         self.name = name
         self.statuses = statuses
-        self._events = recorder.events
+        self._events = recorder.ledger_events
         # Not from `random`, which scripts seed.
         self._refs = map(f"r{secrets.token_hex(6)}%07x".__mod__, itertools.count())
         self._given: set[str] = set()
         self._warnings: set[str] = set()
         #: Whether it has recorded a value, a change or a deletion.
         self._has_edits = False
+        self._has_unchecked = False
         #: The latest result of `observe_imported_clients`, and the number of imported modules at that time.
         self._unobserved = self._modules = 0
         self.usual: defaultdict[Hashable, Usual] = defaultdict(Usual)
@@ -109,13 +113,14 @@ class Writer:
         if self._events:
             self.log = LedgerLog(self._events, name)
             self._events.on_close.append(self._drop_log)
-            self.log.declare(within_s=within_s, refused=statuses.refused)
-        else:
-            self.warn("writes outside a running test, such as in a test_start listener, are not checked")
+            if not recorder.is_holding:  # the first declaration must be the reader's: it marks when that began
+                self.log.declare(within_s=within_s, refused=statuses.refused)
+        if SETUPS.run_now is not None:
+            UNTRACKED.follow_setups()
 
     @property
     def is_current(self) -> bool:
-        return self._events is recorder.events
+        return self._events is recorder.ledger_events
 
     def _drop_log(self) -> None:
         self.log = None
@@ -141,6 +146,20 @@ class Writer:
         if message not in self._warnings:
             self._warnings.add(message)
             logger.warning("ledger %s: %s", self.name, message)
+
+    def report_unchecked(self, place: Hashable) -> None:
+        """Report the first block that has no test to be recorded in."""
+        if self._has_unchecked:
+            return
+        self._has_unchecked = True
+        where = (
+            f" at {Path(place[0]).name}:{place[1]}" if isinstance(place, tuple) and isinstance(place[0], str) else ""
+        )
+        text = (
+            f"ledger {self.name}: the block{where} is not checked, because it ran outside a test, as in an init "
+            "listener or a clean-up; blocks are checked from the setups until test_stop"
+        )
+        warn_on_console(logger, text)
 
 
 class Ref(str):
@@ -180,6 +199,8 @@ class Write:
     def __init__(self, writer: Writer, given: object, place: Hashable, values: Values | None = None) -> None:
         self._writer, self._statuses, self._values = writer, writer.statuses, values
         self._ref = self._key(given)
+        if writer.log is None:
+            writer.report_unchecked(place)
         self.usual = writer.usual[place, len(self._ref) >= MIN_SEARCHED_LENGTH]
         self._id: str | None = None
         self._override: str | None = None
