@@ -162,7 +162,13 @@ class Session:
                 raise
             is_over = self._read_phase.is_ready or (self._phases and self._phases.has_ended_load)
             self._interrupted |= not is_over
-            self._announce(interrupt, "finishing the final reads" if is_over else "ending the load early")
+            if fleet.web_address and (self._supervisor.stage == "judged" or not self._supervisor.progress):
+                self._announce(interrupt, "no test is running, so the web UI stops", has_verdict=False)
+            elif is_over:
+                self._announce(interrupt, "finishing the final reads")
+            else:
+                is_endless = self._phases and not self._phases.ends_by_itself
+                self._announce(interrupt, "ending the load" if is_endless else "ending the load early")
             if self._request.launch.is_main_job:
                 finish_failover(self._supervisor, self._run)
             self._read_phase.end_load()
@@ -175,12 +181,13 @@ class Session:
             self._problems.append(OUT_OF_MEMORY)  # what was seen until then is judged
             self._read_phase.end_load()
 
-    def _announce(self, interrupt: KeyboardInterrupt, doing: str) -> None:
+    def _announce(self, interrupt: KeyboardInterrupt, doing: str, *, has_verdict: bool = True) -> None:
         self._has_seen_ctrl_c = True
         if isinstance(interrupt, Interrupted):
-            self._printer.say(f"{interrupt.cause}: {doing}; the verdict follows")
+            cause, then = interrupt.cause, "the verdict follows"
         else:
-            self._printer.say(f"Ctrl-C: {doing}; press it again to exit without a verdict")
+            cause, then = "Ctrl-C", "press it again to exit without a verdict"
+        self._printer.say(f"{cause}: {doing}; {then}" if has_verdict else f"{cause}: {doing}")
 
     def settle(self) -> None:
         """Heal the faults, run the final reads, and stop Locust and the targets."""

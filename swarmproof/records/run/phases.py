@@ -21,6 +21,14 @@ DEADLINE: Final = "recovery deadline"
 #: The rest of the load, whose requests show whether it has.
 CLOSING: Final = "closing window"
 PHASES: Final = (WARM_UP, BASELINE, FAULTS, DEADLINE, CLOSING)
+#: How each is shown, and a shorter form for a narrow bar of a chart.
+WORDS: Final = {
+    WARM_UP: ("warm-up",),
+    BASELINE: ("before the faults", "before"),
+    FAULTS: ("injecting faults", "faults"),
+    DEADLINE: ("time allowed for recovery", "deadline"),
+    CLOSING: ("after the faults", "after"),
+}
 
 #: Why a load ended. Without a run time: the evidence had decided, or had not when the cap was reached.
 DECIDED: Final = "decided"
@@ -63,12 +71,14 @@ class CurrentPhase(JsonRecord):
     cap_s: float | None = None
     #: When the phase will end, if that is known, in seconds after the start of the load.
     until_s: float | None = None
-    #: Why it lasts longer than usual.
+    #: Why it lasts longer than usual, or how to end it.
     reason: str = ""
 
     def describe(self) -> str:
-        """Return a text such as "closing window: waiting for a write to orders (until 95 s at most)"."""
-        text = self.name if self.until_s is None else f"{self.name} until {self.until_s:.0f} s"
+        """Return a text such as "after the faults: waiting for a write to orders (until 95 s at most)"."""
+        text = WORDS[self.name][0] if self.name in WORDS else self.name
+        if self.until_s is not None:
+            text = f"{'must recover by' if self.name == DEADLINE else f'{text} until'} {self.until_s:.0f} s"
         text += f" ({self.reason})" if self.reason else ""
         if not self.awaited:
             return text

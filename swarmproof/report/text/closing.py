@@ -26,7 +26,9 @@ LABEL_WIDTH: Final = 10
 _LIST_CHARS: Final = 260
 _MAX_CHARS: Final = 380
 #: Room for the count of what is left out.
-_COUNT_CHARS: Final = 25
+_COUNT_CHARS: Final = 30
+#: A shortened list keeps at least so much of its beginning.
+_LEAST_CHARS: Final = WIDTH // 2
 #: A command of ours, or an option with a quoted value.
 _TO_COPY: Final = re.compile(rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}")
 
@@ -107,8 +109,12 @@ def _shortened(text: str, list_chars: int) -> str:
     if len(text) > list_chars and (ends := list(_clause_ends(text))):
         last = text[ends.pop() :] if len(text) - ends[-1] < WIDTH else ""  # it may be the advice, or a count
         if ends:
-            kept = max(1, sum(end + len(last) + _COUNT_CHARS <= list_chars for end in ends))
-            text = f"{text[: ends[kept - 1]]}; {len(ends) + 1 - kept} more (--details){last}"
+            ends.append(len(text) - len(last))
+            fitting = sum(end + len(last) + _COUNT_CHARS <= list_chars for end in ends)
+            # A short first clause, such as "sound", says too little without the long one after it.
+            kept = max(fitting, 1 + sum(end < _LEAST_CHARS for end in ends))
+            if kept < len(ends):
+                text = f"{text[: ends[kept - 1]]}; {some(len(ends) - kept, 'more detail')} (--details){last}"
     if len(text) > _MAX_CHARS:
         head, tail = re.sub(r" \S{0,30}$", "", text[:WIDTH]), re.sub(r"^\S{0,30} ", "", text[-WIDTH // 2 :])
         text = f"{head} [{len(text) - len(head + tail)} more characters (--details)] {tail}"

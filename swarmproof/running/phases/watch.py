@@ -55,6 +55,8 @@ class PhaseWatch:
         # A class with a Load can outlast the stages of the plan's rate.
         awaits_evidence = resolved.ends_by_evidence or bool(resolved.schedule and load.profile.class_groups)
         has_end = self.length_s or load.has_shape or load.profile.is_finite
+        #: False if only Ctrl-C or the Stop button ends the load.
+        self.ends_by_itself = bool(has_end or (awaits_evidence and not self._runs_until_stop))
         if (awaits_evidence or self._runs_until_stop) and not has_end:
             self._tail = LatencyTail(run, start_ns, reads_sums=bool(is_remote))
             supervisor.say(f"the load runs {'until you press Stop' if self._runs_until_stop else HOW_LONG}")
@@ -83,7 +85,9 @@ class PhaseWatch:
             return
         self._state = replace(self._state, now_s=now_s, info=self._info, faults=supervisor.engine.progress())
         if (tail := self._tail) is None:
-            supervisor.phase = self._state.current_phase()
+            phase = self._state.current_phase()
+            is_endless = phase.name == phases.CLOSING and not self.ends_by_itself
+            supervisor.phase = phase | CurrentPhase(reason="press Ctrl-C for the verdict") if is_endless else phase
             return
         tail.read_new()
         self._state = replace(

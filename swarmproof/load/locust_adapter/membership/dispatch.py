@@ -4,10 +4,11 @@ Locust would deal all users anew, from the classes of the latest stage alone. It
 blocks the master's reader, fires `spawning_complete` and replaces the users that have ended.
 """
 
+import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import cache, partial
-from typing import Any
+from typing import Any, Final
 
 from locust.dispatch import UsersDispatcher
 from locust.runners import MasterRunner, WorkerRunner
@@ -86,6 +87,7 @@ def dispatch_only(runner: Any, names: Collection[str]) -> None:
         dispatcher = runner.environment.dispatcher_class(worker_nodes=nodes, user_classes=classes)
     else:
         dispatcher = _WithoutClasses(nodes, runner.user_classes)
+        _EMPTY_RAMP.hide_for(runner)
     if isinstance(current, Dispatch):
         current._original = dispatcher
     else:
@@ -99,6 +101,24 @@ class _WithoutClasses(UsersDispatcher):
         super().__init__(worker_nodes, user_classes)
         self._user_classes, self._original_user_classes = [], []
         self._users_on_workers = {node.id: {} for node in worker_nodes}
+
+
+class _EmptyRamp(logging.Filter):
+    """Hides Locust's lines about a ramp without any class. "All users spawned: 0" would look like a failure."""
+
+    _runner: Any = None
+
+    def hide_for(self, runner: Any) -> None:
+        self._runner = runner
+        logging.getLogger("locust.runners").addFilter(self)
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        dispatcher = self._runner._users_dispatcher  # a later test may have classes for Locust again
+        is_empty = isinstance(dispatcher._original if isinstance(dispatcher, Dispatch) else dispatcher, _WithoutClasses)
+        return not (is_empty and str(record.msg).startswith(("Ramping to", "All users spawned")))
+
+
+_EMPTY_RAMP: Final = _EmptyRamp()
 
 
 def around_start(runner: Any, adjust: Callable[[int, Iterable[type]], int]) -> None:

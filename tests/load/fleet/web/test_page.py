@@ -250,7 +250,7 @@ def press_at_once(address: str, seen: Story) -> None:
 def stop_and_read_the_report(page: Page, address: str, seen: Story) -> None:
     # Stopped in the middle of a failover, the recovery would be unknown.
     wait_until(lambda: not live(address)["supervisor"]["active"], "the heal", 60.0)
-    expect(page.locator("#swarmproof-bar")).to_contain_text(re.compile("closing window.*press Stop"), timeout=120_000)
+    expect(page.locator("#swarmproof-bar")).to_contain_text(re.compile("after the faults.*press Stop"), timeout=120_000)
     page.get_by_role("button", name="Stop").click()
     wait_until(lambda: live(address)["report"], "the verdict and the report", 90.0)
     seen.judged = live(address)
