@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
+from swarmproof.core.redaction import redact
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.questions import FAILING
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
@@ -14,6 +15,7 @@ from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.failures import failure_lines
 from swarmproof.report.topics.next_steps import completed
 from swarmproof.report.topics.races import finding_lines, race_of
+from swarmproof.report.topics.recovery import recovery_time_text
 from swarmproof.report.wording import encodable
 
 _TAGS: Final = {
@@ -47,8 +49,14 @@ def render_junit(contents: Contents) -> str:
         [found for answer in result.decision.answers.values() for found in answer.findings] if result.decision else []
     )
     findings = [replace(found, next_step=completed(found.next_step, contents)) for found in findings]
+    checks = [_with_recovery_time(check, contents) if check.name == "liveness" else check for check in checks]
     cases = [(case, _next_steps(check, findings)) for check in checks for case in _with_limits(check)]
     return _render_suite(contents.scenario, cases, _reasons(contents), _seconds(contents))
+
+
+def _with_recovery_time(check: StoredCheck, contents: Contents) -> StoredCheck:
+    text = redact(recovery_time_text(contents))
+    return check | StoredCheck(reason=f"{check.reason}; {text}") if text else check
 
 
 def _next_steps(check: StoredCheck, findings: Sequence[Finding]) -> list[str]:

@@ -3,7 +3,7 @@
 verdict INVALID   orders: 22 of 145 acknowledged writes were lost when db was killed
 clients   3 of 148 requests failed, none was wrong; POST /orders: 12% failed during the fault
 lost      22 of 145, all acknowledged in the 0.8 s before the kill
-recovery  every request worked again after 5.4 s
+recovery  every request worked again within 5.38 s
 limits    none set
 test      sound; 20 users ran 148 tasks; 3 things were not checked (--details)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, IN_TURN
-from swarmproof.judge.outages.recovery import length_text
+from swarmproof.judge.outages.recovery import FaultRecovery, Imprecision, RecoveryTime, length_text, seconds_text
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
 from swarmproof.report.numbers import count, duration, times_of
@@ -52,8 +52,14 @@ _HAPPENED = {
 #: Of these the first sentence says all: that the process was gone, or stood still.
 _SAYS_ALL = frozenset({"kill", "kill-compacting", "kill-election", "term", "pause"})
 
-#: A recovery this close to the first acknowledged write is not mentioned beside it.
-_SAME_MOMENT_S: Final = 0.05
+#: If the bounds of a recovery time are further apart, the reason is given.
+_WIDE_S: Final = 1.0
+_IMPRECISIONS: Final[dict[str, str]] = {
+    Imprecision.RARE_REQUESTS: "there were too few {requests} to show an earlier end",
+    Imprecision.SINGLE_REQUESTS: "single {requests} were slow or failed until then",
+    Imprecision.STALL: "a stall of the load generator hides its end",
+    Imprecision.WHOLE_SECONDS: "the run has only counts per second",
+}
 
 
 def encodable(text: str) -> str:
@@ -89,7 +95,7 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     return f"{text} at {at_s:.1f} s"
 
 
-def what_came_of_it(fault: FaultRecord) -> list[str]:
+def what_came_of_it(fault: FaultRecord, time: RecoveryTime | None = None) -> list[str]:
     """What was seen, ``4 links carry nothing (n2 | n1, n3)``, then ``n3 leads term 2 after 0.41 s`` and ``first
     acknowledged write after 0.47 s``; or that nothing happened."""
     if not fault.took_effect and not fault.chosen and fault.error:
@@ -116,7 +122,7 @@ def what_came_of_it(fault: FaultRecord) -> list[str]:
         parts.insert(0, f"exited after {exit_s:.2f} s")
     if fault.error:
         parts.append(fault.error_line)
-    return parts + _what_clients_saw(fault)
+    return parts + _what_clients_saw(fault, recovery_of_fault(fault, time))
 
 
 def _when_ready(fault: FaultRecord) -> str:
@@ -126,35 +132,54 @@ def _when_ready(fault: FaultRecord) -> str:
     return f", ready after {ready_s:.2f} s" if ready_s > (fault.times.away_s or 0) else ""
 
 
-def _what_clients_saw(fault: FaultRecord) -> list[str]:
+def recovery_of_fault(fault: FaultRecord, time: RecoveryTime | None) -> FaultRecovery:
+    """Return the verdict's entry for a fault. Without one, as in earlier releases, its record has the bounds."""
+    recorded = FaultRecovery(after_s=fault.times.recovery_s, at_least_s=fault.times.recovery_at_least_s)
+    return next((found for found in (time.faults if time else ()) if found.fault == fault.id), recorded)
+
+
+def why_imprecise(recovery: FaultRecovery) -> str:
+    """Such as `an upper bound: the outage was last seen after 0.31 s, but ...`; "" if the bounds are close."""
+    if recovery.after_s is None or recovery.at_least_s is None or recovery.after_s - recovery.at_least_s <= _WIDE_S:
+        return ""
+    seen = "no outage was seen"
+    if recovery.at_least_s:
+        seen = f"the outage was last seen after {seconds_text(recovery.at_least_s)}"
+    requests = f"requests of {recovery.name}" if recovery.name else "requests"
+    reason = _IMPRECISIONS.get(recovery.imprecision, "").replace("{requests}", requests)
+    return f"an upper bound: {seen}, but {reason}" if reason else f"an upper bound: {seen}"
+
+
+def _what_clients_saw(fault: FaultRecord, recovery: FaultRecovery) -> list[str]:
     if fault.not_recovered:
         return [f"{name_some(fault.not_recovered, 1)} had not recovered when the load ended"]
-    recovery_s = fault.times.recovery_s
-    outage_s, at_least_s = fault.times.outage_s, fault.times.outage_at_least_s
-    if recovery_s and outage_s and outage_s < recovery_s - IN_FLIGHT_S:
-        return [
-            f"the longest outage lasted {length_text(at_least_s, outage_s)}",
-            f"all requests recovered within {recovery_s:.2f} s",
-        ]
-    if recovery_s is None or (recovery_s <= (fault.times.first_ack_s or -1) + _SAME_MOMENT_S):
-        return []
-    if recovery_s and fault.kind in IN_TURN:  # a duration, not a time since the fault began
-        return [f"the longest outage lasted {length_text(at_least_s, recovery_s)}"]
-    return [f"all requests recovered within {recovery_s:.2f} s" if recovery_s else "no outage for the clients"]
+    if not recovery.after_s:
+        return [] if recovery.after_s is None else ["no outage for the clients"]
+    text = f"requests worked again within {seconds_text(recovery.after_s)}"
+    if fault.kind in IN_TURN:  # a duration, not a time since the fault began
+        text += " of the start of each outage"
+    parts = [f"{text} ({why})" if (why := why_imprecise(recovery)) else text]
+    outage_s = fault.times.outage_s
+    if outage_s and outage_s < recovery.after_s - IN_FLIGHT_S:
+        parts.append(
+            f"the longest single outage in that time lasted {length_text(fault.times.outage_at_least_s, outage_s)}"
+        )
+    return parts
 
 
 def effect_of(fault: FaultRecord) -> str:
     return fault.effect
 
 
-def fault_line(fault: FaultRecord, at_s: float) -> str:
+def fault_line(fault: FaultRecord, at_s: float, time: RecoveryTime | None = None) -> str:
     """``leader n1 killed at 10.0 s; n3 leads term 2 after 0.41 s; first acknowledged write after 0.47 s``."""
-    return "; ".join([what_happened(fault, at_s), *what_came_of_it(fault)])
+    return "; ".join([what_happened(fault, at_s), *what_came_of_it(fault, time)])
 
 
 def fault_summary(contents: "Contents", fault: FaultRecord) -> str:
     """The fault's line, with any further elections before the next fault."""
-    line, elections = fault_line(fault, contents.fault_at_s(fault)), further_elections(contents, fault)
+    line = fault_line(fault, contents.fault_at_s(fault), contents.stored.check("liveness").facts.recovery)
+    elections = further_elections(contents, fault)
     if not elections:
         return line
     last = elections[-1]

@@ -15,7 +15,7 @@ _BY_TIMING = {
     "failed": r"; # for other reasons.*",
     "clients": r" \(besides .*?\)|, # had an unknown outcome|, # \w+ left waiting[^,;]*|; .*",
     "lost": r", (all )?acknowledged .*",
-    "recovery": r"(?<=after #).*|(?<=there was no fault).*",
+    "recovery": r"(?<=within #).*|(?<=there was no fault).*",
     "test": r"(?<=# user)s| \(# failed\)|, # tasks? cut off|; # things? \w+ not checked.*",
 }
 #: Pairs of beginnings. On a busy machine, a run that passed can print the second in place of the first.

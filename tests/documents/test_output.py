@@ -8,14 +8,14 @@ from tests.support.console import LABELS
 
 SHOWN = """...
 verdict INVALID   seats: 138 of 846 acknowledged writes were lost when app was killed
-recovery  10 of 10 users were affected; all were served again after 2.3 s
+recovery  every request worked again within 2.31 s
 test      sound; 10 users ran 891 tasks (2 failed), 1 task cut off
 next      sync each write
 """
 PRINTED = """running seats.toml
 verdict INVALID   seats: 17 of 1 204 acknowledged writes were lost when app was killed
-recovery  9 of 10 users were affected;
-          all were served again after 900 ms
+recovery  every request worked
+          again within 900 ms; 9 of 10 users were affected
 test      sound; 10 users ran 1 311 tasks
 next      sync each write
 """
@@ -30,7 +30,7 @@ def test_figures_and_line_breaks_may_differ() -> None:
     [
         ("INVALID", "VALID", "verdict"),
         ("lost", "duplicated", "verdict"),
-        ("all were", "3 were", "recovery"),
+        ("every request", "the requests", "recovery"),
         ("sound", "not sound", "test"),
         ("tasks", "tasks, 3 users gave up", "test"),
         ("sync each write", "nothing to fix", "next"),

@@ -93,7 +93,7 @@ def test_a_reply_that_the_script_rejected_is_not_called_right(tmp_path, status, 
 
 def test_a_recovery_names_the_requests_that_it_does_not_cover(tmp_path):
     contents = killed(tmp_path)
-    assert recovery_text(contents) == "every request worked again after 4.1 s"
+    assert recovery_text(contents) == "every request worked again within 4.01 s"
     contents.use_verdict(Verdict([passed("liveness", recovery={"after_s": 4, "too_rare": ["POST /login"]})]))
     assert recovery_text(contents).startswith("the requests")
     assert recovery_text(contents).endswith(": POST /login)")
@@ -104,7 +104,7 @@ def test_the_requests_bound_is_not_given_as_exact_beside_the_users_range(tmp_pat
     users = {"fault": 1, "present": 20, "affected": 20, "served_again": 20, "at_least_s": 8.38, "after_s": 9.55}
     recovery = {"at_least_s": 8.38, "after_s": 9.29, "users": [users]}
     contents.use_verdict(Verdict([passed("liveness", recovery=recovery)]))
-    assert "within 9.3 s" in recovery_text(contents)
+    assert "within 9.29 s" in recovery_text(contents)
 
 
 def test_counts_say_that_they_omit_the_warm_up(tmp_path):
@@ -169,4 +169,4 @@ def test_only_kills_of_the_leader_count_as_elections(tmp_path):
         replace(kill, chosen_names=[victim], figures={"new_leader_s": time_s})
         for victim, time_s in (("n1", 0.61), ("n3", 9.0), ("n1", 0.44))
     ]
-    assert "killed twice, and a new one was elected after 0.44 to 0.61 s" in printed(contents)
+    assert "killed twice, and a new one was elected within 0.61 s" in printed(contents)

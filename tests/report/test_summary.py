@@ -98,9 +98,9 @@ def test_without_a_ledger_the_headline_has_the_fault_and_the_invariant(tmp_path)
     invariant = passed("invariant sum", invariant="sum")
     invariant.family = "invariant"
     answers = answers_in(printed(killed(tmp_path, invariant)))
-    assert answers["verdict"] == "VALID   server was killed once, and was back within 4.1 s; the invariant 'sum' held"
+    assert answers["verdict"] == "VALID   server was killed once, and was back within 4.01 s; the invariant 'sum' held"
     assert answers["clients"].startswith("40 of 200 requests failed, none was wrong")
-    assert answers["recovery"] == "every request worked again after 4.1 s"
+    assert answers["recovery"] == "every request worked again within 4.01 s"
 
 
 def test_a_resource_counts_its_creates_and_its_edits_apart(tmp_path):

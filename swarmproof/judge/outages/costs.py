@@ -8,7 +8,6 @@ empty cell.
 import statistics
 import sys
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from functools import cache, partial
 from typing import Any
 
@@ -18,13 +17,14 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages import figures
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.charts import PERIODS, periods_cell
-from swarmproof.judge.outages.detection import Impact, Outage
+from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
+from swarmproof.judge.outages.recovery_times import attributed, for_clients
 from swarmproof.judge.outages.request_timeline import Timeline
-from swarmproof.judge.outages.subjects import ALL_NAMES, Requests
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -81,57 +81,29 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
     history, facts, latency = UserHistory.read(run), _facts_of(run), (loader or LatencyLoader()).load(run)
     impacts = Outages(Requests(latency, RunInfo.from_json(facts)), faults, history).impacts
     clients = Clients(facts, latency.operations())
-    direct = [_for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []
-    for place, (impact, of_clients) in enumerate(zip(impacts, direct, strict=True)):
-        fault, is_unused = impact.fault, clients.misses(impact.fault)
+    for place, (impact, caused) in enumerate(zip(impacts, attributed(impacts, clients), strict=True)):
+        fault, is_unused, of_clients = impact.fault, clients.misses(impact.fault), for_clients(impact, clients)
         if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
             fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
-        attributed = replace(of_clients, outages=of_clients.outages | _unexplained(impact, direct))
         figures = {
             "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
             "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
-            "recovery_s": attributed.recovery_s,
+            "recovery_s": caused.recovery_s,
         }
         if figures["outage_s"] is not None or impact.unrecovered:
             figures["outage_at_least_s"] = impact.outage_at_least_s
-        if figures["recovery_s"] is not None or attributed.unrecovered:
-            figures["recovery_at_least_s"] = attributed.recovery_at_least_s
+        if figures["recovery_s"] is not None or caused.unrecovered:
+            figures["recovery_at_least_s"] = caused.recovery_at_least_s
         fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
         fault.figures |= {name: value for name, value in figures.items() if value is not None}
-        fault.not_recovered = attributed.unrecovered
+        fault.not_recovered = caused.unrecovered
         append_fault(run, fault)
         later = [other.fault for other in impacts[place + 1 :]]
         rows.append(costs.of(fault, later, of_clients) | {PERIODS: periods_cell(impact.downtime)})
     with run.file(OUTAGES_CSV).open("w", newline="", encoding="utf-8") as file:
         write_csv(file, [COLUMNS, *([row.get(column) for column in COLUMNS] for row in rows)])
     return summary_of(rows)
-
-
-def _for_clients(impact: Impact, clients: Clients) -> Impact:
-    """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
-    if clients.misses(impact.fault):
-        return replace(impact, outages={}, unserved=[], user_bounds_s={})
-    names = {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
-    outages = {name: outage for name, outage in impact.outages.items() if name in names}
-    others = impact.outages.keys() - names
-    harmed = {name: until_s for name, until_s in impact.harmed_until_s.items() if name not in others}
-    bounds = {name: bounds_s for name, bounds_s in impact.user_bounds_s.items() if name not in others}
-    return replace(impact, outages=outages, harmed_until_s=harmed, user_bounds_s=bounds)
-
-
-def _unexplained(impact: Impact, direct: Sequence[Impact]) -> dict[str, Outage]:
-    """Return the outages after a fault that are not covered by the `direct` impact of any fault on its clients.
-
-    The plan need not state every dependency. These count for the recovery time, as they do for its threshold.
-    """
-    earlier = [one.outages for one in direct if one.first <= impact.first]
-    return {
-        name: outage
-        for name, outage in impact.outages.items()
-        if outage.periods
-        and not any(name in known and known[name].end_s >= outage.end_s for known in reversed(earlier))
-    }
 
 
 def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:

@@ -5,6 +5,7 @@
 """
 
 from collections.abc import Mapping, Sequence
+from enum import StrEnum
 from typing import Any, Final, Self
 
 from swarmproof.records.run.run_info import Spread
@@ -56,8 +57,32 @@ class UserRecovery(JsonRecord):
     reconnected: int = 0
 
 
+class Imprecision(StrEnum):
+    """Why the bounds of a recovery time are apart."""
+
+    #: The next success came long after the last failure or wait.
+    RARE_REQUESTS = "rare requests"
+    #: Some requests were slow or failed while others succeeded, and the fault may be the cause.
+    SINGLE_REQUESTS = "single requests"
+    STALL = "stall"
+    WHOLE_SECONDS = "whole seconds"
+
+
+class FaultRecovery(JsonRecord):
+    """The recovery time of one fault."""
+
+    #: The fault's id.
+    fault: int = 0
+    #: By when every request worked again; 0 without an outage, and None if that was not seen.
+    after_s: float | None = None
+    at_least_s: float | None = None
+    #: An `Imprecision`, if the bounds are more than `PRECISE_S` apart, and the request name that decided `after_s`.
+    imprecision: str = ""
+    name: str = ""
+
+
 class RecoveryTime(JsonRecord):
-    """The part `recovery` of the liveness check's evidence: the slowest recovery, counted from its fault."""
+    """The part `recovery` of the liveness check's evidence: the slowest recovery, which a `recovery` limit judges."""
 
     #: By when every request worked again; 0 without an outage, and None if that was not seen.
     after_s: float | None = None
@@ -72,11 +97,24 @@ class RecoveryTime(JsonRecord):
     keeps_dropping: bool = False
     #: One for each fault that took effect. Empty unless the run recorded which users were served.
     users: Sequence[UserRecovery] = ()
+    #: One for each fault that took effect. Empty in the verdicts of releases up to 0.5.0.
+    faults: Sequence[FaultRecovery] = ()
+    #: Whether `after_s` is the length of an outage that no fault caused.
+    is_unplanned: bool = False
 
     @classmethod
     def of(cls, evidence: Mapping[str, Any]) -> Self:
         """Read it from the evidence. It is empty for the verdicts of releases up to 0.2.0."""
         return cls.from_json(evidence.get("recovery", {}))
+
+
+def seconds_text(time_s: float) -> str:
+    """Write a recovery time, in the same way for every output.
+
+    >>> seconds_text(0.5094), seconds_text(0.001)
+    ('0.51 s', '0.01 s')
+    """
+    return f"{max(time_s, 0.01) if time_s else 0:.2f} s"
 
 
 def length_text(at_least_s: float | None, at_most_s: float) -> str:

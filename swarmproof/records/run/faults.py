@@ -44,6 +44,7 @@ class FaultTimes(JsonRecord):
     new_leader_s: float | None = None
     first_ack_s: float | None = None
     recovery_s: float | None = None
+    recovery_at_least_s: float | None = None
     outage_s: float | None = None
     outage_at_least_s: float | None = None
 

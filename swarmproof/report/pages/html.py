@@ -29,6 +29,7 @@ from swarmproof.report.pages.series import (
 )
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
+from swarmproof.report.pages.violation_section import violation_sections
 from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
@@ -109,7 +110,7 @@ def render_html(contents: Contents) -> str:
             contents.start_ns or 0,
             contents.latency.evidence.interruptions.rows(kinds={InterruptionKind.REDIRECT}),
         ),
-        violations=[(*key, count(number)) for key, number in sorted(contents.violations.items())],
+        violation_sections=violation_sections(contents),
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],
         command=reproduction(contents),
         command_notes=repeat_notes(contents),

@@ -46,7 +46,10 @@ def _faults(run: RunDirectory) -> list[Table]:
     except BROKEN:
         return []
     at_s = Contents(run, info.to_json()).fault_at_s if info.load.start_ns is not None else lambda one: one.elapsed_s
-    return [fault_table(faults, outages_by_fault(run), at_s)] if faults else []
+    recovery = None
+    with contextlib.suppress(*BROKEN):
+        recovery = StoredVerdict.from_json(mapping(run.read_json(VERDICT_JSON))).check("liveness").facts.recovery
+    return [fault_table(faults, outages_by_fault(run), at_s, recovery)] if faults else []
 
 
 def _verdict(run: RunDirectory) -> str:

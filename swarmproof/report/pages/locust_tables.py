@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.recovery import bound_of
+from swarmproof.judge.outages.recovery import RecoveryTime, bound_of
 from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
 from swarmproof.records.run.faults import FaultRecord
@@ -15,6 +15,7 @@ from swarmproof.records.run_directory import OUTAGES_CSV, RunDirectory
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.numbers import count, rate, some, times_of
 from swarmproof.report.topics.table import names_with_total
+from swarmproof.report.wording import recovery_of_fault
 
 #: The cell of a figure that is not known.
 DASH: Final = "–"
@@ -26,6 +27,7 @@ _MAX_NAMED: Final = 3
 
 #: Name in `figures_of` -> title of its column, and what the title leaves unsaid.
 _FAULT_FIGURES: Final = {
+    "recovery_s": ("Recovery time", "Recovery time: by when every request worked again. A recovery limit judges it."),
     "detection_s": ("Detected after", "Detected: the first error or silence that a client saw."),
     "new_leader_s": ("New leader after", ""),
     "first_ack_s": ("First write after", "First write: the first acknowledged one."),
@@ -125,10 +127,13 @@ def _times_row(summary: Summary, timed: int) -> list[Cell]:
 
 
 def fault_table(
-    faults: Iterable[FaultRecord], outages: Mapping[int, dict[str, str]], at_s: Callable[[FaultRecord], float]
+    faults: Iterable[FaultRecord],
+    outages: Mapping[int, dict[str, str]],
+    at_s: Callable[[FaultRecord], float],
+    recovery: RecoveryTime | None = None,
 ) -> Table:
     """Return a row for each fault, the newest first. `at_s` gives its time from the start of the load."""
-    rows = [_fault_row(fault, outages.get(fault.id, {}), at_s(fault)) for fault in interruptible(faults)]
+    rows = [_fault_row(fault, outages.get(fault.id, {}), at_s(fault), recovery) for fault in interruptible(faults)]
     notes = dict(_FAULT_FIGURES.values())
     columns = ("At", "Fault", "Target", "Observed", *notes)
     table = Table("faults", "Faults", columns, rows[::-1], figures=list(notes)).without_empty_columns()
@@ -136,11 +141,11 @@ def fault_table(
     return replace(table, note=" ".join(filter(None, [first, *map(notes.get, table.columns)])))
 
 
-def _fault_row(fault: FaultRecord, outage: dict[str, str], at_s: float) -> list[Cell]:
+def _fault_row(fault: FaultRecord, outage: dict[str, str], at_s: float, recovery: RecoveryTime | None) -> list[Cell]:
     bounds = bounds_of(fault, outage)
     figures = {
         name: Cell(DASH) if seconds is None else Cell(f"{bounds.get(name, '')}{seconds:.2f} s", seconds)
-        for name, seconds in figures_of(fault, outage).items()
+        for name, seconds in figures_of(fault, outage, recovery).items()
     }
     if fault.took_effect and fault.healed_ns is None:
         figures["healed_s"] = Cell("not yet")
@@ -159,9 +164,11 @@ def observed(fault: FaultRecord) -> str:
     return "in progress" if is_pending(fault) else f"did not take effect: {fault.error or fault.observed}"
 
 
-def figures_of(fault: FaultRecord, outage: dict[str, str]) -> dict[str, float | None]:
+def figures_of(
+    fault: FaultRecord, outage: dict[str, str], recovery: RecoveryTime | None = None
+) -> dict[str, float | None]:
     """Seconds from the injection: what the supervisor timed, and what the history showed once the run was over."""
-    found: dict[str, float | None] = {}
+    found: dict[str, float | None] = {"recovery_s": recovery_of_fault(fault, recovery).after_s}
     for name in ("detection_s", "new_leader_s", "first_ack_s", "back_to_baseline_s"):
         found[name] = fault.figures.get(name)
         if found[name] is None:

@@ -5,21 +5,21 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final
 
-from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of
+from swarmproof.judge.outages.recovery import SECONDS, WORDS, bound_of, length_text, seconds_text
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
 from swarmproof.report.pages.page import element, render, svg
 from swarmproof.report.stored_verdict import UnplannedOutage
 from swarmproof.report.topics.deploys import deploy_lines, deploy_timeline
-from swarmproof.report.topics.recovery import users_text
-from swarmproof.report.wording import fault_summary
+from swarmproof.report.topics.recovery import recovery_time, users_text
+from swarmproof.report.wording import fault_summary, recovery_of_fault
 
 #: Columns of outages.csv that the table shows: name, heading, unit.
 _TABLE: Final = (
+    ("recovery_s", "recovery time", "s"),
     ("outage_s", "longest outage", "s"),
-    ("outage_at_least_s", "at least", "s"),
-    *((name, words, "s") for name, words in WORDS.items()),
+    *((name, words, "s") for name, words in WORDS.items() if name != "recovery_s"),
     ("failed", "failed", ""),
     ("unknown", "unknown", ""),
     ("delayed", "delayed", ""),
@@ -65,9 +65,19 @@ def _healed(contents: Contents, fault: FaultRecord) -> str:
     return f"; healed at {contents.elapsed_s(fault.healed_ns):.1f} s"
 
 
+def _rows(contents: Contents) -> list[dict[str, str]]:
+    """Return the rows of outages.csv with the verdict's recovery times, of which the file lacks some."""
+    time = recovery_time(contents)
+    times_s = {str(fault.id): recovery_of_fault(fault, time).after_s for fault in contents.faults if time.faults}
+    return [
+        row | {"recovery_s": str(times_s[row["id"]])} if times_s.get(row.get("id", "")) is not None else row
+        for row in contents.outages
+    ]
+
+
 def _outages(contents: Contents) -> dict[str, object]:
     """Return the table of outages.csv, without the columns that are empty for every fault."""
-    rows = contents.outages
+    rows = _rows(contents)
     columns = [column for column in _TABLE if any(row.get(column[0]) for row in rows)]
     rounded = any(row.get("source") == SECONDS for row in rows)
     if not columns:
@@ -88,6 +98,10 @@ def _cell(row: dict[str, str], name: str, unit: str) -> str:
     value = _number(row.get(name, ""))
     if value is None:
         return "–"
+    if name == "recovery_s":
+        return seconds_text(value)
+    if name == "outage_s" and value and "outage_at_least_s" in row:
+        return length_text(_number(row["outage_at_least_s"]), value)
     return f"{bound_of(name, row.get('source'))}{value:.2f} s" if unit == "s" else count(round(value))
 
 
@@ -102,12 +116,12 @@ def _number(text: str) -> float | None:
 def _spread(contents: Contents) -> dict[str, object]:
     """Return a table with the count, min, median and max of each figure, by kind of fault."""
     gathered: dict[tuple[str, str], list[float]] = defaultdict(list)
-    for row in contents.outages:
+    for row in _rows(contents):
         for name, words in _SPREAD:
             value = _number(row.get(name, ""))
             if value is not None and value >= 0:
                 # Bounds and exact figures get separate rows.
-                bound = bound_of(name, row.get("source")).strip()
+                bound = "" if name == "recovery_s" else bound_of(name, row.get("source")).strip()
                 gathered[row.get("kind", "?"), f"{words} ({bound})" if bound else words].append(value)
     values = {key: found for key, found in gathered.items() if len(found) > 1}  # one fault alone has no spread
     if not values:

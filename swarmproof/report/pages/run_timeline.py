@@ -6,6 +6,7 @@ from typing import Any, Final
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
+from swarmproof.records.run.phases import WORDS
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
 from swarmproof.report.pages.outage_section import unplanned_outages
@@ -37,7 +38,10 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     times_s += [_load_end_s(contents, series)] if series else [fault["to"] for fault in faults]
     return {
         "range": _range(times_s) if times_s else None,
-        "phases": [{"name": name, "from": begin_s, "to": end_s} for name, begin_s, end_s in phases],
+        "phases": [
+            {"name": name, "labels": WORDS.get(name, [name]), "from": begin_s, "to": end_s}
+            for name, begin_s, end_s in phases
+        ],
         "leaders": leader_ribbon(contents),
         "faults": faults,
         "side_by_side": side_by_side_bands(contents),

@@ -19,8 +19,8 @@ const tint = (colour, alpha) => `rgba(${css(colour).match(/\w\w/g).map(hex => pa
 
 // A lane has `bars` or `marks`. The `labels` of a bar are alternatives, of which the first that fits is shown.
 function lanesOf(series) {
-  const phases = data.phases.map((phase, i) => ({...phase, hover: phase.name,
-    labels: [phase.name, phase.name.split(" ")[0]], colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
+  const phases = data.phases.map((phase, i) => ({...phase, hover: phase.labels[0],
+    colour: tint("--grey", i % 2 ? 0.28 : 0.14)}));
   const versions = data.side_by_side.map(([from, to]) =>
     ({from, to, hover: "both versions ran", labels: ["old and new"], colour: tint("--unknown", 0.3)}));
   const stalls = data.stalls.map(([from, to]) => ({from, to, hover: "the load generator stalled",
@@ -55,7 +55,7 @@ function faultLanes() {
 function failureLane(series) {
   const outages = data.outages.map(([from, to]) => {
     const bound = data.stalls.some(([begin, end]) => begin === to || end === from) ? "≥ " : "";
-    const length = bound + (to - from < 1 ? duration(1000 * (to - from)) : `${(to - from).toFixed(1)} s`);
+    const length = bound + `${Math.max(to - from, 0.01).toFixed(2)} s`;
     return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
   });
   // One failure among thousands of successes has no height in the panel of requests.

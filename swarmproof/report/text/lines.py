@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from swarmproof.judge.outages.recovery import recovery_lines
+from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.report.numbers import count
 from swarmproof.report.result import Result
 from swarmproof.report.stored_verdict import Counterexample, StoredCheck, StoredVerdict
@@ -62,7 +63,9 @@ def outage_lines(recovery: Any) -> list[Line]:
 def reply_lines(violations: Mapping[tuple[str, str], int]) -> list[Line]:
     """Replies that were not what was asked for, by kind and operation."""
     return [
-        ("red", labelled("reply", f"{kind}: {count(number)} × in {operation}"))
+        ("", labelled("reply", f"{kind}: {count(number)} × in {operation} (not a violation)"))
+        if kind in INFORMATIONAL
+        else ("red", labelled("reply", f"{kind}: {count(number)} × in {operation}"))
         for (kind, operation), number in sorted(violations.items())
     ]
 

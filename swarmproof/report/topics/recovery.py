@@ -1,6 +1,5 @@
 """What the faults were and how long the recovery took, in a few words."""
 
-import math
 from typing import Final
 
 from swarmproof.core.listing import name_some
@@ -8,14 +7,14 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
-from swarmproof.judge.outages.recovery import PRECISE_S, RecoveryTime, UserRecovery
+from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, RecoveryTime, UserRecovery, seconds_text
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import at_most, count, some
-from swarmproof.report.wording import node, what_happened
+from swarmproof.report.numbers import count, some
+from swarmproof.report.wording import node, recovery_of_fault, what_happened, why_imprecise
 
-#: Bounds that are further apart are both shown.
-_RANGE_S: Final = 1.0
+#: A user's wait for a reply that never came is mentioned if it outlasted the recovery by this much.
+_LONG_WAIT_S: Final = 1.0
 _DONE: Final = {
     "kill": "killed",
     "term": "terminated",
@@ -39,6 +38,15 @@ def recovery_time(contents: Contents) -> RecoveryTime:
     return RecoveryTime(after_s=None if any(fault.not_recovered for fault in faults) else max(times_s, default=None))
 
 
+def slowest_recovery(contents: Contents) -> FaultRecovery:
+    """The recovery time of the run's faults: the bounds that a `recovery` limit judges, and why they are apart."""
+    time = recovery_time(contents)
+    slowest = max(time.faults, key=lambda found: found.after_s or 0, default=FaultRecovery())
+    if time.is_unplanned:
+        return slowest
+    return slowest | FaultRecovery(after_s=time.after_s, at_least_s=time.at_least_s)
+
+
 def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecovery | None:
     """What a fault did to the users; by default, the worst fault. None if the run did not record that."""
     found = (users for users in recovery_time(contents).users if fault is None or users.fault == fault.id)
@@ -47,21 +55,30 @@ def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecove
     )
 
 
-def users_text(contents: Contents, fault: FaultRecord | None = None) -> str:
-    """Describe the `users_of` a fault; "" if they are unknown."""
+def users_text(contents: Contents, fault: FaultRecord) -> str:
+    """Describe the `users_of` a fault; "" if none was counted. A brief wait can be an outage, and count for no user."""
     users = users_of(contents, fault)
-    return describe_users(users) if users else ""
+    if not (users and users.affected):
+        return ""
+    return describe_users(users, recovery_of_fault(fault, recovery_time(contents)).after_s)
 
 
-def describe_users(users: UserRecovery) -> str:
-    """Such as `14 of 20 users were affected; all were served again after 2.1 s`."""
-    if not users.affected:
-        return "no user was affected"
+def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_timeouts: bool = False) -> str:
+    """Such as `14 of 20 users were affected, and all were served again`.
+
+    Beside a recovery time, when they were served is mentioned only if that was later, and with the reason.
+    """
     outcomes = []
     if users.served_again and users.after_s is not None:
         everyone = "it was" if users.affected == 1 else "all were"
         who = everyone if users.served_again == users.affected else _were(users.served_again)
-        outcomes.append(f"{who} served again after {_length(users.at_least_s, users.after_s)}")
+        when = ""
+        if recovery_s is None:
+            when = f" within {seconds_text(users.after_s)}"
+        elif users.after_s > recovery_s + PRECISE_S:
+            waits = "timeouts" if has_timeouts else "waits"
+            when = f" (within {seconds_text(users.after_s)}, which includes the users' own {waits})"
+        outcomes.append(f"{who} served again{when}")
     if users.redirected:
         outcomes.append(f"{_were(users.redirected)} redirected to {name_some(users.redirected_to, 2)} from then on")
     if others := users.unserved - users.redirected:
@@ -73,69 +90,62 @@ def describe_users(users: UserRecovery) -> str:
     if rest := users.affected - users.served_again - users.unserved - users.waiting - users.reconnected:
         outcomes.append(f"{count(rest)} left or did not ask again")
     verb = "was" if users.affected == 1 else "were"
-    return f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected; {', '.join(outcomes)}"
+    affected = f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected"
+    return f"{affected}{': ' if outcomes[1:] else ', and '}{', '.join(outcomes)}"
 
 
 def _were(number: int) -> str:
     return f"{count(number)} {'was' if number == 1 else 'were'}"
 
 
-def _length(at_least_s: float | None, at_most_s: float) -> str:
-    if at_least_s and 0 < at_least_s < at_most_s - _RANGE_S:
-        return f"{math.floor(at_least_s * 10) / 10} to {at_most(at_most_s)}"
-    return at_most(at_most_s)
-
-
 def recovery_text(contents: Contents) -> str:
-    """Describe the users' recovery, and that of the requests where it says more; "" if neither was measured."""
+    """Give the recovery time, and then say what became of the users; "" if neither was measured."""
     time, users, faults = recovery_time(contents), users_of(contents), injected(contents)
-    requests = _requests_text(contents)
+    requests = recovery_time_text(contents)
     if not (users and users.affected and (requests or users.unserved)):
         return requests
     if users.reconnected and not users.unserved and only_holds(contents.with_warm_up or contents.latency):
         return requests  # a connection is all that they want
-    text = describe_users(users) + f", in the worst of {some(len(faults), 'fault')}" * (len(faults) > 1)
-    after_s, served_s = time.after_s or 0, users.after_s or 0
-    if time.first_after_s or after_s > served_s + PRECISE_S:
-        return f"{text}; {requests}"
-    if after_s and served_s > after_s and at_most(served_s) != at_most(after_s):
-        # The headline and the limit have the shorter time.
-        waits = "timeouts" if time.timed_out_s > after_s else "waits"
-        text += f" (requests worked again within {at_most(after_s)}; the rest is the users' own {waits})"
-    return text + _too_rare(time)
+    after_s = slowest_recovery(contents).after_s
+    text = describe_users(users, after_s, has_timeouts=time.timed_out_s > (after_s or 0))
+    return "; ".join(filter(None, [requests, "in the worst fault, " * (len(faults) > 1) + text]))
 
 
-def _too_rare(time: RecoveryTime) -> str:
-    return f" (too rare to judge, or not sent again: {name_some(time.too_rare, 2)})" if time.too_rare else ""
-
-
-def _requests_text(contents: Contents) -> str:
-    """Such as `every request worked again after 5.4 s`; "" if that was not measured."""
-    time, faults = recovery_time(contents), injected(contents)
-    if time.after_s is None or not faults:
+def recovery_time_text(contents: Contents) -> str:
+    """Such as `every request worked again within 5.38 s`; "" if that was not measured."""
+    time, slowest, faults = recovery_time(contents), slowest_recovery(contents), injected(contents)
+    if time.after_s is None or slowest.after_s is None or not faults:
         return ""
-    length = _length(time.at_least_s, time.after_s)
     which = "the requests" if time.too_rare else "every request"
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"
-    text = f"{which} worked again after {length}"
+    length, notes = seconds_text(slowest.after_s), [why_imprecise(slowest)]
+    text = f"{which} worked again within {length}"
     if only_holds(contents.with_warm_up or contents.latency):
-        text = f"the users were connected again within {length}"
-    if not time.after_s:
-        text = "the clients saw no outage"
+        text, notes = f"the users were connected again within {length}", []
+    if not slowest.after_s:
+        text = "no fault caused an outage" if time.is_unplanned else "the clients saw no outage"
     elif faults[1:]:
-        text += f" at worst, in {some(len(faults), 'fault')}"
+        text += f" of each of the {len(faults)} faults"
     elif faults[0].kind in IN_TURN:
-        text = f"the longest outage was over after {length}"
+        text += " of the start of each outage"
     elif time.first_after_s:
-        text += f" (at first after {at_most(time.first_after_s)}, but another outage followed)"
-    if time.timed_out_s > time.after_s + _RANGE_S:
-        text += f", but some users waited in vain for a reply until {at_most(time.timed_out_s)} after the fault"
-    return text + _too_rare(time)
+        notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
+    if time.too_rare:
+        notes.append(f"too rare to judge, or not sent again: {name_some(time.too_rare, 2)}")
+    text += f" ({'; '.join(filter(None, notes))})" * any(notes)
+    if time.timed_out_s > slowest.after_s + _LONG_WAIT_S:
+        text += f", but some users waited in vain for a reply until {seconds_text(time.timed_out_s)} after the fault"
+    if time.is_unplanned:
+        text += f"; a recovery limit also counts an outage without a fault, of up to {seconds_text(time.after_s)}"
+    return text
 
 
 def elections_text(contents: Contents) -> str:
-    """Such as `the leader was killed twice, and a new one was elected after 0.44 to 0.61 s`; "" without such a kill."""
+    """Such as `the leader was killed twice, and a new one was elected within 0.61 s`; "" without such a kill.
+
+    The supervisor polls for the leader, so this is an upper bound, and can exceed the recovery time.
+    """
     kills = [
         fault
         for fault in injected(contents)
@@ -146,9 +156,10 @@ def elections_text(contents: Contents) -> str:
     times_s = sorted(time_s for fault in replaced if (time_s := fault.times.new_leader_s) is not None)
     if not times_s:
         return ""
-    span = " to ".join(dict.fromkeys(f"{time_s:.2f}" for time_s in (times_s[0], times_s[-1])))
     how_often = "" if len(times_s) == len(kills) else f" {_times(len(times_s))}"
-    return f"the leader was killed {_times(len(kills))}, and a new one was elected{how_often} after {span} s"
+    return (
+        f"the leader was killed {_times(len(kills))}, and a new one was elected{how_often} within {times_s[-1]:.2f} s"
+    )
 
 
 def _times(number: int) -> str:
@@ -156,7 +167,7 @@ def _times(number: int) -> str:
 
 
 def fault_story(contents: Contents, *, has_recovered: bool) -> str:
-    """Such as `server was killed once, and was back within 6.9 s`; "" without a fault."""
+    """Such as `server was killed once, and was back within 6.87 s`; "" without a fault."""
     if not (faults := injected(contents)):
         return ""
     first, kinds = faults[0], list(dict.fromkeys(fault.kind for fault in faults))
@@ -170,7 +181,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         story = f"a new version of {first.deploy.service} was deployed"
     else:
         story = what_happened(first, contents.fault_at_s(first))
-    after_s = recovery_time(contents).after_s
+    after_s = slowest_recovery(contents).after_s
     if not has_recovered or after_s is None:
         return story
     if not after_s:
@@ -180,7 +191,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
     resumed = (
         "the users reconnected" if only_holds(contents.with_warm_up or contents.latency) else "requests worked again"
     )
-    return f"{story}, and {'was back' if is_back else resumed} within {at_most(after_s)}"
+    return f"{story}, and {'was back' if is_back else resumed} within {seconds_text(after_s)}"
 
 
 def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:

@@ -266,7 +266,10 @@ def test_a_recovery_limit_is_not_met_by_reads_alone(workload, back_s, limit, tol
 
 @pytest.mark.parametrize(
     ("kind", "part"),
-    [("kill", "restarted after 1.00 s, ready after 3.00 s"), ("rolling-restart", "lasted up to 4.00 s")],
+    [
+        ("kill", "restarted after 1.00 s, ready after 3.00 s"),
+        ("rolling-restart", "within 4.00 s of the start of each outage"),
+    ],
 )
 def test_a_fault_line_says_what_its_times_measure(kind: str, part: str) -> None:
     (fault,) = Load(0).faults

@@ -82,7 +82,7 @@ def assess(case: Case) -> Assessment:
         result = _with_dependence(case, _assess_faults(case, case.impacts))
     elif unplanned and case.latency is not None:
         examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
-        finding = Finding.of(NAME, VALID, outages_module.summary(unplanned))
+        finding = Finding.of(NAME, VALID, outages_module.summary(case, unplanned))
         result = Assessment(NAME, [finding], examined=examined, observations=tuple(unserved_users(case)))
     else:
         result = Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
@@ -95,6 +95,8 @@ def assess(case: Case) -> Assessment:
         if impact.fault.kind not in IN_TURN
         for outage in impact.outages.values()
     )
+    faults = outages_module.recoveries_of(case)
+    lengths_s = [round(outage.length_s, 4) for outage in unplanned if not outage.is_doubtful]
     recovery = RecoveryTime(
         after_s=after_s,
         at_least_s=at_least_s,
@@ -103,6 +105,8 @@ def assess(case: Case) -> Assessment:
         first_after_s=_first_recovery_s(case.impacts),
         keeps_dropping=bool(continued_drops(case)),
         users=[impact.users for impact in case.impacts if impact.users],
+        faults=faults,
+        is_unplanned=after_s in lengths_s and all(found.after_s != after_s for found in faults),
     )
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if unplanned:
@@ -113,7 +117,7 @@ def assess(case: Case) -> Assessment:
 
 def _with_unplanned(case: Case, result: Assessment) -> Assessment:
     unplanned = case.unplanned_outages
-    summary = outages_module.summary(unplanned)
+    summary = outages_module.summary(case, unplanned)
     return replace(
         result,
         brief=summary if result.brief in ("", _NO_OUTAGE) else f"{result.brief}; {summary}",

@@ -25,17 +25,20 @@ from swarmproof.judge.kinds import (
     UNPROVEN_RECOVERY,
 )
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.charts import MAX_PERIODS
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.message_ages import names_with_ages
-from swarmproof.judge.outages.periods import FAILED, IDLE, SILENT, STALLED, Incident
+from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, is_overloaded, script_cause
-from swarmproof.judge.outages.recovery import PRECISE_S, length_text
+from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, length_text
+from swarmproof.judge.outages.recovery_times import attributed, recovery_from
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import plural
+from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.phases import ABORTED, BY_HAND
@@ -209,7 +212,7 @@ def _rounded_up(seconds: float) -> int:
 def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observation]:
     """Yield the observation of each unplanned outage."""
     for incident in incidents:
-        name, text, kind = incident.name, _describe(incident), OUTAGE if incident.has_ended else OPEN_OUTAGE
+        name, text, kind = incident.name, _describe(case, incident), OUTAGE if incident.has_ended else OPEN_OUTAGE
         message = Message(text)
         cause = _script_cause(case, incident)
         if cause and cause.omission is Omission.CALLS:
@@ -244,7 +247,7 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             if until_s - min(incident.first_s, incident.series_s) >= case.recovery_bound_s:
                 kind, message = LASTING_OUTAGE, Message(f"{text}, past the deadline of {case.recovery_bound_s:g} s")
             elif case.outages.requests.planned.is_silent(_names_of(case, [name]), incident.end_s - RELAPSE_S, math.inf):
-                text = f"{in_words(name)} had worked, then {incident.symptom} until its class was done"
+                text = f"{in_words(name)} had worked, then {_symptom(case, incident)} until its class was done"
                 message = Message(text, f"{SEE_EXAMPLES}; to see whether it recovers, let that class work for longer")
             else:
                 message = Message(text, _run_until(case, incident.end_s + case.recovery_bound_s), details=text)
@@ -253,15 +256,33 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
         )
 
 
-def _describe(incident: Incident) -> str:
+def _symptom(case: Case, incident: Incident) -> str:
+    """Requests also wait while their client tries again and again to reach a server that refuses connections."""
+    if incident.symptom != HUNG:
+        return incident.symptom
+    latency = case.outages.requests.latency
+    protocols = {name.partition(" ")[0] for name in _names_of(case, [incident.name])}
+    connects = (name for name in latency.rows_in(Role.CONNECT) if name.partition(" ")[0] in protocols)
+    was_refused = any(
+        burst.ending in (Ending.FAILED, Ending.NO_RESPONSE)
+        and burst.last_ended_s - burst.last_sent_s < HANGS_S
+        and incident.first_s <= burst.last_ended_s
+        and burst.first_ended_s <= incident.last_s
+        for name in connects
+        for burst in latency.bursts(name)
+    )
+    return "could not connect" if was_refused else HUNG
+
+
+def _describe(case: Case, incident: Incident) -> str:
     name = in_words(incident.name)
     if incident.is_doubtful or incident.is_suspicion:
         return f"{name} {incident.doubt or incident.symptom}"
     if incident.symptom == IDLE:
         return f"a stream of {name} was stalled or idle until the load ended"
     if incident.has_ended:
-        return f"{name} had an outage: it {incident.symptom}"
-    return f"{name} had worked, then {incident.symptom}, and had not recovered when the load ended"
+        return f"{name} had an outage: it {_symptom(case, incident)}"
+    return f"{name} had worked, then {_symptom(case, incident)}, and had not recovered when the load ended"
 
 
 def _ends_in_overload(case: Case, incident: Incident) -> bool:
@@ -336,11 +357,11 @@ def rows(case: Case, incidents: Sequence[Incident]) -> list[dict[str, Any]]:
     ]
 
 
-def summary(incidents: Sequence[Incident]) -> str:
+def summary(case: Case, incidents: Sequence[Incident]) -> str:
     """Describe the worst unplanned outage in a few words."""
     worst = max(incidents, key=_severity)
     if worst.is_doubtful or not worst.has_ended:
-        return f"{_describe(worst)} (up to {worst.length_s:.0f} s)"
+        return f"{_describe(case, worst)} (up to {worst.length_s:.0f} s)"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
     return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({in_words(worst.name)}{others})"
@@ -353,6 +374,21 @@ class Recovery(NamedTuple):
     remark: str = ""
     #: None if the run had nothing to measure.
     at_least_s: float | None = None
+
+
+def recoveries_of(case: Case) -> list[FaultRecovery]:
+    """Return the recovery time of each fault. Unless an unplanned outage was longer, the slowest is `recovery_of`."""
+    latency = case.outages.requests.latency
+    if not (case.impacts and only_holds(latency)):
+        return list(map(recovery_from, attributed(case.impacts, Clients(case.info.to_json(), latency.operations()))))
+    times_s: dict[int, float] = {}
+    for found in reconnections(case):
+        times_s[found.fault] = max(times_s.get(found.fault, 0.0), found.after_s or math.inf)
+    return [
+        FaultRecovery(fault=impact.fault.id, after_s=None if back_s == math.inf else round(back_s, 4))
+        for impact in case.impacts
+        for back_s in [times_s.get(impact.fault.id, math.inf)]
+    ]
 
 
 def recovery_of(case: Case) -> Recovery:
@@ -376,8 +412,7 @@ def recovery_of(case: Case) -> Recovery:
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
         return Recovery(None, f": {in_words(unrecovered[0])} had not recovered when the load ended", least_s)
-    # If nobody asked during a fault, the first response after it still bounds the recovery.
-    bounds_s = (impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s for impact in impacts)
+    bounds_s = (recovery_from(impact).after_s for impact in impacts)
     planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
     most_s = max([planned_s, *(one.length_s for one in outages), *(user_s for _, user_s in of_users)])
     if most_s == math.inf:
@@ -431,7 +466,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         name, is_expected = incident.name, incident.name in settled
         if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
             continue
-        text = _describe(incident)
+        text = _describe(case, incident)
         if not incident.has_ended and incident.symptom in (FAILED, SILENT):
             yield math.inf, Message(f"{text}, and too few later requests show a recovery")
             continue

@@ -17,6 +17,8 @@ class Reconnection(NamedTuple):
     class_name: str
     #: An upper bound, which includes the users' waits. None if they were not connected again by the deadline.
     after_s: float | None
+    #: The fault's id.
+    fault: int
 
 
 def reconnections(case: Case) -> Iterator[Reconnection]:
@@ -28,7 +30,8 @@ def reconnections(case: Case) -> Iterator[Reconnection]:
             if seconds := [at_s for at_s in dropped if impact.first <= at_s < min(impact.stop, impact.deadline_s)]:
                 back_s = reconnected_in(account, impact.first, max(seconds))
                 is_late = back_s is None or not any(begin <= impact.first and back_s <= end for begin, end in windows)
-                yield Reconnection(name, None if back_s is None or is_late else back_s + 1 - impact.begin_s)
+                after_s = None if back_s is None or is_late else back_s + 1 - impact.begin_s
+                yield Reconnection(name, after_s, impact.fault.id)
 
 
 def continued_drops(case: Case) -> dict[str, int]:

@@ -23,7 +23,7 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
         unserved = next(map(Message, filter(None, map(never_served, case.outages.disruptions))), None)
         why_inexact = unserved or stall_in_recovery(case) or Message("no request shows more")
         return Result.unknown(limit, why_inexact.with_prefix(f"it took {took} s, and "), at_most_s)
-    text = (limit.left if at_most_s is None else limit.show(at_most_s)) + remark
+    text = (limit.left if at_most_s is None else limit.show(_as_reported(limit, at_most_s))) + remark
     if not holds:
         return Result(at_most_s, False, Message(text))
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
@@ -35,3 +35,13 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     # Any such limit demands a recovery, so only a doubtful unit is pointed out.
     why = why_beyond_the_run(limit, case.latency) if case.latency and limit.unit in UNIT_HINTS else misfit(limit)
     return Result(at_most_s, True, Message(text), why and f"may have a wrong unit: {why}")
+
+
+def _as_reported(limit: Limit, time_s: float) -> float:
+    """Round it as `seconds_text` does, unless more digits are needed to show on which side of the limit it is."""
+    rounded_s = round(time_s, 2)
+    return (
+        rounded_s
+        if rounded_s and rounded_s != limit.value and limit.holds(rounded_s) == limit.holds(time_s)
+        else time_s
+    )

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from gevent.lock import RLock
 
+from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.monitoring.live_charts import LiveCharts
 from swarmproof.load.fleet.monitoring.progress import recent_rate
@@ -39,6 +40,7 @@ from swarmproof.report import summary
 from swarmproof.report.contents import Contents
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.pages.locust_tables import outages_by_fault
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.failures import Failure, failures_from, request_errors
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
@@ -295,6 +297,10 @@ class Live:
     def verdict(self) -> dict[str, Any]:
         """verdict.json; {} before the run has been judged."""
         return self._files.json(self.run, VERDICT_JSON) if self.run else {}
+
+    def recovery(self) -> RecoveryTime:
+        """The recovery times of the verdict; empty before the run has been judged."""
+        return StoredVerdict.from_json(self.verdict()).check("liveness").facts.recovery
 
     def answers(self) -> summary.Summary | None:
         """The summary that the console prints; None before the run has been judged."""

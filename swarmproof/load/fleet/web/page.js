@@ -69,10 +69,10 @@ function tables() {
   setText($("metrics-note"), data.metrics.note);
   table("nodes", ["Name", "Kind", "Role", "Term", "State", "PID", "Address"], data.nodes.map((row) =>
     [row.name, row.kind, row.role || "–", row.term ?? "–", row.state, row.pid ?? "–", row.address]), data.supervisor.reason || "no targets");
-  table("faults", ["At", "Fault", "Target", "Observed", "Detected after", "New leader after", "First write after", "Back to baseline after", "Healed after"],
+  table("faults", ["At", "Fault", "Target", "Observed", "Recovery time", "Detected after", "New leader after", "First write after", "Back to baseline after", "Healed after"],
     [...data.faults].reverse().map((fault) => [`${fault.at.toFixed(1)}\u00a0s`, fault.kind, fault.target,
       fault.pending ? "in progress" : fault.took_effect ? fault.seen : `did not take effect: ${fault.error || fault.seen}`,
-      seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
+      seconds(fault.figures.recovery_s), seconds(fault.figures.detection_s, fault.bounds.detection_s), seconds(fault.figures.new_leader_s), seconds(fault.figures.first_ack_s),
       seconds(fault.figures.back_to_baseline_s, fault.bounds.back_to_baseline_s), seconds(fault.figures.healed_s) || (fault.took_effect ? "not yet" : "")]), "no fault injected yet");
   table("failures", ["Count", "Operation", "Reason"], data.failures.map(([number, operation, text]) => [grouped(number), operation, text]),
     data.is_counting_failures ? "counting …" : "no failures");

@@ -35,7 +35,9 @@ def percentiles_panel(live: Live) -> list[Table]:
 
 def faults_panel(live: Live) -> list[Table]:
     """Return the faults, and below them the state of the servers."""
-    faults = fault_table(live.faults(), live.outages(), lambda one: live.elapsed_s(one.effect_ns or one.requested_ns))
+    faults = fault_table(
+        live.faults(), live.outages(), lambda one: live.elapsed_s(one.effect_ns or one.requested_ns), live.recovery()
+    )
     if not faults.rows:
         planned = _planned(live)
         coming = f" Planned: {'; '.join(planned)}." if planned else ""

@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.charts import PERIODS, beside_stalls, outage_bands, stall_bands
 from swarmproof.judge.outages.periods import Period
+from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.fleet.monitoring.live_answers import answer_lines
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import standing, verdict_class
@@ -161,12 +162,15 @@ def _faults(live: Live, until_s: int | None, stalls: list[Period]) -> list[dict[
     """Describe each fault. Its outages are those of outages.csv, or until that is written those found so far."""
     faults = live.faults()
     rows = live.outages() or live.charts.outage_rows(faults, live.facts(), until_s)
-    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""}), stalls) for fault in interruptible(faults)]
+    recovery = live.recovery()
+    return [_fault(live, fault, rows.get(fault.id, {PERIODS: ""}), stalls, recovery) for fault in interruptible(faults)]
 
 
-def _fault(live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[Period]) -> dict[str, Any]:
+def _fault(
+    live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[Period], recovery: RecoveryTime
+) -> dict[str, Any]:
     begin = live.elapsed_s(fault.effect_ns or fault.requested_ns)
-    figures = figures_of(fault, outage)
+    figures = figures_of(fault, outage, recovery)
     bands = outage_bands(fault, outage, live.elapsed_s(fault.requested_ns), live.elapsed_s(live.end_ns))
     return {
         "id": fault.id,
@@ -180,5 +184,5 @@ def _fault(live: Live, fault: FaultRecord, outage: dict[str, str], stalls: list[
         "seen": fault.observed,
         "error": fault.error,
         "bounds": bounds_of(fault, outage),
-        "figures": {name: None if figure is None else round(figure, 3) for name, figure in figures.items()},
+        "figures": {name: None if figure is None else round(figure, 4) for name, figure in figures.items()},
     }

@@ -1,0 +1,36 @@
+"""The report's sections on protocol violations, and on unexpected replies that are none."""
+
+from typing import Final
+
+from swarmproof.records.examples.exchange import safe_text
+from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
+from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import count
+from swarmproof.report.pages.page import render
+
+_EXAMPLES: Final = 10
+_EXAMPLE_CHARS: Final = 200
+
+
+def violation_sections(contents: Contents) -> str:
+    """Return their HTML, or "" if every reply was expected."""
+    return "".join(_section(contents, are_violations=are_violations) for are_violations in (True, False))
+
+
+def _section(contents: Contents, *, are_violations: bool) -> str:
+    kinds = {kind for kind, _ in contents.violations if (kind not in INFORMATIONAL) == are_violations}
+    if not kinds:
+        return ""
+    examples = [example for example in contents.examples if example.kind in kinds][:_EXAMPLES]
+    return render(
+        "violations.html",
+        are_violations=are_violations,
+        rows=[
+            (kind, name, count(number)) for (kind, name), number in sorted(contents.violations.items()) if kind in kinds
+        ],
+        examples=[(contents.elapsed_s(example.at_ns), example, *_payloads(example)) for example in examples],
+    )
+
+
+def _payloads(example: Violation) -> list[str]:
+    return [safe_text(data, _EXAMPLE_CHARS) for data in (example.expected, example.got)]
