@@ -21,6 +21,8 @@ UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
 NO_REQUEST: Final = object()
 
 _Decoded = TypeVar("_Decoded")
+#: Twice as fast as the constructor of a named tuple.
+_new_tuple: Final[Any] = tuple.__new__
 
 
 class Reply(NamedTuple):
@@ -92,7 +94,7 @@ Message = Reply | ErrorReply | Push
 
 def with_received(message: _Decoded, received: Any) -> _Decoded:
     """Return a reply or an error that also has the whole message from which it was read. Others are unchanged."""
-    kept: Any = tuple.__new__(ReceivedReply, message) if type(message) is Reply else message
+    kept: Any = _new_tuple(ReceivedReply, message) if type(message) is Reply else message
     if kept is not message or isinstance(message, ErrorReply):
         kept.received_message = received
     return kept  # type: ignore[no-any-return]
