@@ -132,6 +132,8 @@ class LoadInfo(JsonRecord):
     users: float | None = NULL
     spawn_rate: float | None = NULL
     host: str | None = NULL
+    #: By class, the local addresses in its host that the plan replaced, because no target listened there.
+    replaced_hosts: Mapping[str, Sequence[str]] | None = None
     #: "master" or "standalone".
     role: str = ""
     start_ns: int | None = None

@@ -8,18 +8,20 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.traffic import idle_pods
+from swarmproof.judge.traffic.addresses import Addresses
 from swarmproof.judge.traffic.reach import Reach, Reached
 from swarmproof.judge.verdict import NOT_APPLICABLE, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.measurements.evidence import OTHERS, REDIRECTED
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.run_info import TargetInfo
 from swarmproof.records.run.service_kinds import EXIT
-from swarmproof.records.run.traffic import BY_OTHER_PROCESS, BY_UDP, BY_UNIX_SOCKET, NOT_LOCAL, UNIX
+from swarmproof.records.run.traffic import BY_OTHER_PROCESS, BY_UDP, BY_UNIX_SOCKET, NOT_LOCAL, UNIX, host_and_port
 
 NAME: Final = "targets"
 
@@ -64,7 +66,9 @@ def assess(case: Case) -> Assessment | None:
     for doubt in dict.fromkeys(idle_pods.doubts(info.targets, case.impacts, info.load.all_users, balanced)):
         (found.gaps if doubt.is_gap else found.not_checked).append(doubt.sentence)
 
-    if found.gaps:
+    if late := _late_ports(case):
+        finding = Finding.of(NAME, UNKNOWN, redact("; ".join([late.sentence, *found.gaps])), late.next_step)
+    elif found.gaps:
         finding = Finding.of(NAME, UNKNOWN, redact("; ".join(found.gaps)), next_step)
     elif loaded := found.named(Reached.YES):
         finding = Finding.of(NAME, VALID, redact(f"the load reached {', '.join(loaded)}"))
@@ -82,6 +86,18 @@ def assess(case: Case) -> Assessment | None:
     }
     examined, not_checked = Examined(case.load_size, "requests"), tuple(map(redact, dict.fromkeys(found.not_checked)))
     return Assessment(NAME, [finding], evidence, examined=examined, not_checked=not_checked)
+
+
+def _late_ports(case: Case) -> Message | None:
+    """Return the problem if a class's host was replaced, but a target opened that port after it was ready."""
+    for class_name, addresses in (case.info.load.replaced_hosts or {}).items():
+        for address in addresses:
+            if case.traffic and (member := Addresses(case.traffic).member_at(address)):
+                return Message(
+                    f"the load of {class_name} went to another port, because {member} did not listen at {address} yet",
+                    f'give {member} ready = "tcp:{host_and_port(address)[1]}", so that the run waits for that port',
+                )
+    return None
 
 
 def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _Coverage) -> None:
