@@ -25,6 +25,10 @@ FEATURES = {
         "load/visits/test_http_runs.py::test_each_visit_is_one_session[alone]",
         "load/visits/test_http_runs.py::test_visitors_who_leave_before_their_task_are_missing_load",
     ),
+    "waits for a connection": (
+        "load/timing/test_connection_waits.py::test_each_wait_counts_once_in_the_request_that_it_delayed[True-0]",
+        "load/timing/test_connection_waits.py::test_visits_that_are_stopped_while_they_connect_count_in_an_unnamed_limit",
+    ),
     "@setup": (
         "workloads/setups/test_runs.py::test_a_plan_with_workers_and_a_fault",
         "workloads/setups/test_runs.py::test_a_failure_is_shown_and_starts_no_load[run-0]",
