@@ -9,7 +9,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.aborts import error_before_end
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
-from swarmproof.judge.kinds import UNFINISHED_WORK
+from swarmproof.judge.kinds import UNFINISHED_TOLERANCE, UNFINISHED_WORK
 from swarmproof.judge.verdict import plural
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.measurements.evidence import QUITS
@@ -52,7 +52,11 @@ def _of_empty_fleet(case: Case) -> Iterator[Observation]:
     has_end = load.run_time_s or load.stages_s or load.has_shape or case.info.ending.cap_s
     has_end = has_end or any(group.is_finite for group in load.profile.groups)
     text = f"the last worker left after a signal, and the load ended without one after {ran_s:.1f} s"
-    yield Observation(UNFINISHED_WORK if has_end else EARLY_END, "", text)
+    if has_end:
+        step = f"keep a worker running until the load ends, or add --tolerate {UNFINISHED_TOLERANCE}"
+        yield Observation(UNFINISHED_WORK, "", text, next_step=step)
+    else:
+        yield Observation(EARLY_END, "", text)
 
 
 def _was_stopped_by_hand(case: Case) -> bool:

@@ -111,7 +111,7 @@ class _Schedule:
             waits = f"{self._part(outcome.waited_at_limit)} waited for one, which counts in their first response times"
             text += f", and {' and '.join(missed) or waits}"
             yield self._observe(MISSED_ARRIVALS if missed else USER_LIMIT, text, self._advice_on_limit())
-        elif missed:
+        elif missed and (outcome.dropped or not self._load.ended_without_workers):  # that is reported as the cause
             step = advice_on_processes(size_load(self._load, self._case.latency), self._case.info)
             yield self._observe(MISSED_ARRIVALS, f"{self._who} {' and '.join(missed)}", step)
 
