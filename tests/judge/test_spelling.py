@@ -12,7 +12,7 @@ import typer
 
 from swarmproof.commands.cli import app
 from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes
-from swarmproof.judge.spelling import OPTIONS, spell_options
+from swarmproof.judge.kinds.spelling import OPTIONS, spell_options
 from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.observations import tolerate_options
 from swarmproof.records.run.run_info import RunInfo
@@ -30,7 +30,7 @@ VALUES = {
 }
 #: The folders whose sentences every way of running prints, and the files in them that only other commands use.
 ADVICE = ("judge/checks", "judge/kinds", "judge/outages", "report/topics", "workloads/bank", "core/message.py")
-NOT_ADVICE = ("report/topics/commands.py",)
+NOT_ADVICE = ("report/topics/commands.py", "judge/kinds/spelling.py")
 #: Only an election test has that check. `try` gets the second, and the third is named only where it was given.
 OF_ONE_COMMAND = {"--within", "--repeat", "--receive-times"}
 

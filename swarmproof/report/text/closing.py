@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof.judge.answers import Value
-from swarmproof.judge.spelling import QUOTED
+from swarmproof.judge.kinds.spelling import QUOTED
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
 from swarmproof.report.summary import Summary

@@ -10,7 +10,7 @@ from typing import Final
 from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.spelling import own_flag
+from swarmproof.judge.kinds.spelling import own_flag
 from swarmproof.records.run.invocation import FormOption, Way
 from swarmproof.records.run.run_info import PlannedLoad, RunInfo, StoredPlan
 from swarmproof.records.run_directory import PLAN_TOML

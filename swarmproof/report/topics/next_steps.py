@@ -5,7 +5,7 @@ from typing import Final
 
 from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS
 from swarmproof.core.portable.text import shell_command
-from swarmproof.judge.spelling import spell_options
+from swarmproof.judge.kinds.spelling import spell_options
 from swarmproof.records.run.invocation import Way
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.commands import plan_source, try_arguments

@@ -6,7 +6,7 @@ The CPU time of the work that was done is extrapolated to the work that was aske
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.judge.spelling import spell_option
+from swarmproof.judge.kinds.spelling import spell_option
 from swarmproof.records.loads.demand import peak_rate
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount

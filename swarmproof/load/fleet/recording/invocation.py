@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.core.redaction import HIDDEN, redact_data
-from swarmproof.judge.spelling import OWN_FLAGS
+from swarmproof.judge.kinds.spelling import OWN_FLAGS
 from swarmproof.load.fleet.recording.redacted_output import secret_flags
 from swarmproof.load.fleet.startup.plan_options import key_of, spelled
 from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
