@@ -44,7 +44,7 @@ def note_stopped_users() -> None:
     def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
         if self._greenlet not in (None, getcurrent()):
             self._greenlet.was_told_to_stop = True
-        if self._state == STOPPING and not force:  # older Locusts raise an error if a stop overtakes another
+        if state_of(self) == STOPPING and not force:  # older Locusts raise an error if a stop overtakes another
             return False
         return stop(self, force)
 

@@ -87,7 +87,7 @@ def percentile_tables(store: LatencyStore) -> list[Table]:
         "Measured from when each request was due. A percentile needs enough requests, such as 100 for p99. "
         "Unknown means that a request may or may not have taken effect."
     )
-    service_note = "Measured from when each request was sent, and so without its wait in the load generator."
+    service_note = "Measured from when each request was sent, without its wait for the generator or a connection."
     if late:
         others = f" and {some(len(late) - _MAX_NAMED, 'other')}" if late[_MAX_NAMED:] else ""
         service_note += f" That wait is a large part of the response time of {', '.join(late[:_MAX_NAMED])}{others}."
