@@ -15,7 +15,7 @@ COPY locustfiles locustfiles
 COPY swarmproof swarmproof
 RUN pip install --no-deps --no-build-isolation -e . \
     && useradd --create-home --user-group --uid 10001 swarm \
-    && mkdir -p /data/raft /data/secret /app/runs \
+    && mkdir -p /data/agents /data/raft /data/secret /app/runs \
     && chown -R swarm:swarm /data /app/runs
 USER swarm
 CMD ["swarmproof", "--help"]

@@ -1,5 +1,5 @@
 # The whole product in containers: eight protocol servers, a Raft cluster of three, a Locust master and its workers,
-# Prometheus and Grafana.
+# Prometheus and Grafana. The master runs the main job: each test kills the Raft leader and ends with a verdict.
 #
 #     docker-compose up --build --scale worker=4      then open http://127.0.0.1:8089 (Grafana: http://127.0.0.1:3000)
 #     docker-compose --profile etcd up                with an etcd beside the Raft cluster (--kv-host etcd://etcd:2379)
@@ -20,8 +20,13 @@ x-health: &health
   retries: 24
   start_period: 5s
 
-x-raft: &raft
+# These servers run under an agent, through which the master kills, pauses and restarts them.
+x-controlled: &controlled
   <<: *image
+  environment: &agents
+    SWARMPROOF_AGENTS: /data/agents
+    SWARMPROOF_AGENT_SECRET_FILE: /data/secret/control
+  volumes: ["secret:/data/secret:ro", "agents:/data/agents"]
   depends_on:
     raft-secret:
       condition: service_completed_successfully
@@ -35,29 +40,37 @@ services:
     command: "true"
 
   envelope:
-    <<: *image
-    command: python -m swarmproof.servers.envelope --host 0.0.0.0 --port 9000 --max-clients 10000 --metrics-port 9300
+    <<: *controlled
+    command: >-
+      python -m swarmproof.targets.runtime.agent envelope
+      python -m swarmproof.servers.envelope --host 0.0.0.0 --port 9000 --max-clients 10000 --metrics-port 9300
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 9000), 2).close()"]
 
   f00d:
-    <<: *image
-    command: python -m swarmproof.servers.f00d --host 0.0.0.0 --port 9500 --metrics-port 9300
+    <<: *controlled
+    command: >-
+      python -m swarmproof.targets.runtime.agent f00d
+      python -m swarmproof.servers.f00d --host 0.0.0.0 --port 9500 --metrics-port 9300
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 9500), 2).close()"]
 
   websocket-echo:
-    <<: *image
-    command: python -m swarmproof.servers.websocket_echo --host 0.0.0.0 --port 8080 --metrics-port 9300
+    <<: *controlled
+    command: >-
+      python -m swarmproof.targets.runtime.agent websocket-echo
+      python -m swarmproof.servers.websocket_echo --host 0.0.0.0 --port 8080 --metrics-port 9300
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 8080), 2).close()"]
 
   websocket-rpc:
-    <<: *image
-    command: python -m swarmproof.servers.websocket_rpc --host 0.0.0.0 --port 8082 --metrics-port 9300
+    <<: *controlled
+    command: >-
+      python -m swarmproof.targets.runtime.agent websocket-rpc
+      python -m swarmproof.servers.websocket_rpc --host 0.0.0.0 --port 8082 --metrics-port 9300
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 8082), 2).close()"]
@@ -90,7 +103,7 @@ services:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 8088), 2).close()"]
 
-  # Makes the secret that the Raft nodes prove to each other, once, in a volume that only they see.
+  # Makes two secrets, once: the Raft nodes prove one to each other, and the agents require the other of the master.
   raft-secret:
     <<: *image
     restart: "no"
@@ -101,37 +114,42 @@ services:
       - -c
       - |
         umask 0077
-        test -s /data/secret/raft || head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \n' > /data/secret/raft
+        for file in /data/secret/raft /data/secret/control; do
+          test -s $$file || head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \n' > $$file
+        done
 
   raft1:
-    <<: *raft
+    <<: *controlled
     command: >-
+      python -m swarmproof.targets.runtime.agent raft1
       python -m swarmproof.servers.raft --id 1 --host 0.0.0.0 --port 9001 --peer-port 9101 --data-dir /data/raft
       --peers 1=raft1:9101,2=raft2:9102,3=raft3:9103 --clients 1=raft1:9001,2=raft2:9002,3=raft3:9003
       --cluster-id compose --secret-file /data/secret/raft --metrics-port 9300
-    volumes: ["secret:/data/secret:ro", "raft1:/data/raft"]
+    volumes: ["secret:/data/secret:ro", "agents:/data/agents", "raft1:/data/raft"]
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 9001), 2).close()"]
 
   raft2:
-    <<: *raft
+    <<: *controlled
     command: >-
+      python -m swarmproof.targets.runtime.agent raft2
       python -m swarmproof.servers.raft --id 2 --host 0.0.0.0 --port 9002 --peer-port 9102 --data-dir /data/raft
       --peers 1=raft1:9101,2=raft2:9102,3=raft3:9103 --clients 1=raft1:9001,2=raft2:9002,3=raft3:9003
       --cluster-id compose --secret-file /data/secret/raft --metrics-port 9300
-    volumes: ["secret:/data/secret:ro", "raft2:/data/raft"]
+    volumes: ["secret:/data/secret:ro", "agents:/data/agents", "raft2:/data/raft"]
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 9002), 2).close()"]
 
   raft3:
-    <<: *raft
+    <<: *controlled
     command: >-
+      python -m swarmproof.targets.runtime.agent raft3
       python -m swarmproof.servers.raft --id 3 --host 0.0.0.0 --port 9003 --peer-port 9103 --data-dir /data/raft
       --peers 1=raft1:9101,2=raft2:9102,3=raft3:9103 --clients 1=raft1:9001,2=raft2:9002,3=raft3:9003
       --cluster-id compose --secret-file /data/secret/raft --metrics-port 9300
-    volumes: ["secret:/data/secret:ro", "raft3:/data/raft"]
+    volumes: ["secret:/data/secret:ro", "agents:/data/agents", "raft3:/data/raft"]
     healthcheck:
       <<: *health
       test: ["CMD", "python", "-c", "import socket; socket.create_connection(('127.0.0.1', 9003), 2).close()"]
@@ -139,13 +157,19 @@ services:
   master:
     <<: *image
     command: >-
-      locust -f locustfiles/mixed.py --master --enable-rebalancing --web-host 0.0.0.0
+      locust -f locustfiles/_main.py --master --master-bind-host 0.0.0.0 --web-host ui.localhost --web-port 8089
       --metrics-host 0.0.0.0 --metrics-port 9646
       --envelope-host tcp://envelope:9000 --f00d-host tcp://f00d:9500
       --echo-host ws://websocket-echo:8080 --rpc-host ws://websocket-rpc:8082
       --kv-host kv://raft1:9001,raft2:9002,raft3:9003
     ports: ["127.0.0.1:8089:8089"]
-    volumes: ["runs:/app/runs"]
+    # The web UI has the fault buttons, so it listens only in a network without other containers.
+    # Docker publishes ports through the network whose name comes first in the alphabet.
+    networks:
+      browser: {aliases: [ui.localhost]}
+      swarm: {}
+    environment: *agents
+    volumes: ["secret:/data/secret:ro", "agents:/data/agents", "runs:/app/runs"]
     depends_on: &targets
       envelope: {condition: service_healthy}
       f00d: {condition: service_healthy}
@@ -156,7 +180,7 @@ services:
       raft3: {condition: service_healthy}
     healthcheck:
       <<: *health
-      test: ["CMD", "python", "-c", "import urllib.request as u; u.urlopen('http://127.0.0.1:8089/', timeout=2)"]
+      test: ["CMD", "python", "-c", "import urllib.request as u; u.urlopen('http://ui.localhost:8089/', timeout=2)"]
 
   # docker-compose up --scale worker=4
   worker:
@@ -219,9 +243,11 @@ services:
       test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:3000/api/health"]
 
 networks:
+  browser: {}
   swarm: {}
 
 volumes:
+  agents: {}
   secret: {}
   raft1: {}
   raft2: {}

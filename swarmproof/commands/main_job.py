@@ -53,7 +53,7 @@ def _supervise() -> None:
     launch = Launch(**job.launch, arguments=[*job.classes, *arguments])
     launch.check(web=job.web, workers=job.processes)
     printer = Printer(quiet=False)
-    if not job.starts_cluster:
+    if not job.controls_cluster:
         printer.warn("no fault is injected: the job only kills the leader of a cluster that it has started")
     elif not plan.fault:
         printer.warn(f"no fault is injected: a failover needs a run time of at least {SHORTEST_WITH_KILL_S:g} s")

@@ -184,6 +184,8 @@ class Fault:
     heals_before_shutdown = False
     # Whether it accepts the options of `kinds.deploy_options`.
     is_deployment = False
+    # Whether somebody else has caused it, so that the engine must not wait for a good moment.
+    has_happened = False
 
     def __init_subclass__(cls) -> None:
         cls.recipes = vars(cls).get("recipes")

@@ -18,6 +18,7 @@ from swarmproof.targets.network.outside import Reachability
 from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.references import Referable
 from swarmproof.targets.rollouts import Rollout, Site, Version
+from swarmproof.targets.runtime.agent.node import AgentNode
 from swarmproof.targets.runtime.errors import NoSuchTarget
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, NodeSpec, Runtime
@@ -380,6 +381,12 @@ class Context(NamedTuple):
     def member_node(self, name: str, command: Sequence[str], **more: Any) -> Node:
         """The same for a member: it has its own folder, and an unexpected exit is reported."""
         return self.beside(name).node(NodeSpec(name, command, self.nodes_dir / name, on_death=self.on_death, **more))
+
+    def agent_node(self, name: str, host: str) -> AgentNode:
+        """The same for a member that the agent on `host` runs. Errors: TargetError."""
+        node = AgentNode(name, host, self.nodes_dir / name)
+        node.on_death = self.on_death
+        return node
 
 
 def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:

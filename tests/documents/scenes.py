@@ -560,7 +560,7 @@ ELSEWHERE = {
     "swarmproof zoo run split-brain --seeds 5": "minutes; another exhibit is run by "
     "tests/commands/zoo/test_zoo_run.py::test_a_lie_on_the_wire_is_caught_and_its_healthy_twin_is_left_alone",
     "docker-compose up --build --scale worker=4": "needs a daemon; "
-    "tests/systems/compose/test_own_compose_file.py::test_a_leader_kill_and_restarted_workers_are_valid has one",
+    "tests/systems/compose/test_own_compose_file.py::test_a_test_from_the_start_form_kills_the_leader_and_is_valid",
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
     "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
     "swarmproof run raft-failover --workers 2 --rate 100 -t 40s": "tests/running/test_run.py::"

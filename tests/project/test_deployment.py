@@ -47,15 +47,21 @@ def _commands() -> list[list[str]]:
     """Every `python -m swarmproof.servers.X ...` and `locust ...` of the compose file, its folded lines joined."""
     text = COMPOSE.read_text(encoding="utf-8")
     folded = re.sub(r">-\n((?:      .*\n)+)", lambda match: " ".join(match[1].split()) + "\n", text)
-    return [
-        match[1].split() for match in re.finditer(r"command: ((?:python -m swarmproof\.servers|locust)[^\n]*)", folded)
-    ]
+    pattern = r"command: (?:python -m \S+\.agent \S+ )?((?:python -m swarmproof\.servers|locust)[^\n]*)"
+    return [match[1].split() for match in re.finditer(pattern, folded)]
 
 
 def test_the_compose_file_names_a_server_for_each_protocol() -> None:
     modules = {command[2] for command in _commands() if command[0] == "python"}
     websockets = {f"websocket_{kind}" for kind in ("echo", "rpc", "tools", "performance", "load", "security")}
     assert modules == {f"swarmproof.servers.{name}" for name in {"envelope", "f00d", "raft"} | websockets}
+
+
+def test_each_agent_is_named_after_its_service() -> None:
+    """The master finds an agent by the host name in an address."""
+    found = re.findall(r"^  (\S+):\n.*\n.*\n +python -m \S+\.agent (\S+)", COMPOSE.read_text(encoding="utf-8"), re.M)
+    assert len(found) == 7
+    assert all(service == agent for service, agent in found)
 
 
 @pytest.mark.extended
@@ -182,7 +188,7 @@ def _expressions() -> list[str]:
 
 
 _METRIC = re.compile(r"(?<![\w:\"])([a-z][a-z0-9_:]*[a-z0-9])(?=[{\[\s)]|$)(?!\s*\()")
-_WORDS = {"by", "le", "or", "sum", "and", "max", "on", "bool"}
+_WORDS = {"by", "le", "or", "sum", "and", "max", "on", "bool", "offset"}
 
 
 def _metrics_in(expression: str) -> set[str]:

@@ -166,7 +166,8 @@ class ActiveFault:
             self._write()
             self._say(f"{record.kind} {record.chosen}: {missed}")
             return
-        if self._load_start_ns is not None and self.fault.is_deadly and self.choice.cluster is not None:
+        can_wait = self._load_start_ns is not None and not self.fault.has_happened
+        if can_wait and self.fault.is_deadly and self.choice.cluster is not None:
             waited = await_commits(self.choice.cluster, self._abandoned.is_set)
             if waited:
                 record.why += f"; {waited}"

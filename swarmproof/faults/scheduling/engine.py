@@ -15,6 +15,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import Fault, Injection
 from swarmproof.faults.kinds.commands import Commands
+from swarmproof.faults.kinds.outside import OutsideKill
 from swarmproof.faults.needs import Wiring
 from swarmproof.faults.preconditions import check_live
 from swarmproof.faults.scheduling.active import ActiveFault
@@ -36,6 +37,7 @@ from swarmproof.records.periods import show_s
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import Network
+from swarmproof.targets.runtime.agent.node import AgentNode
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
 from swarmproof.targets.runtime.node import Node, State
@@ -115,6 +117,9 @@ class FaultEngine:
         """Carry out `schedule` from now on; its times count from `load_start_ns` (monotonic)."""
         self._load_start_ns = load_start_ns
         self._pending = {fault.id: fault for fault in schedule}
+        for node in (member.process for target in self._targets for member in target.members):
+            if isinstance(node, AgentNode):
+                node.on_outside_stop = self._record_outside_stop
         self._scheduler = threading.Thread(target=self._follow, args=(list(schedule),), name="faults", daemon=True)
         self._scheduler.start()
 
@@ -138,6 +143,18 @@ class FaultEngine:
             raise FaultRefused(f"{spec.kind} {spec.target} was not injected: {record.error}")
         active.effect_seen.wait(EFFECT_WAIT_S)
         return record
+
+    def _record_outside_stop(self, node: Node) -> bool:
+        """Treat a node whose container was stopped as the victim of a kill. Returns False after the load."""
+        spec = FaultSpec(OutsideKill.name, node.name, at_s=0.0, heal_after_s=None)
+        with self._deciding:
+            if self._ending.is_set():
+                return False
+            record = FaultRecord(next(self._live_ids), spec.kind, spec.target, requested_ns=time.monotonic_ns())
+            record.why = "its container was stopped from outside the run"
+            rng = random.Random(record.id)
+            self._start(record, spec, choose(self._targets, spec.selection, rng), rng, OutsideKill())
+        return True
 
     def heal(self, name: str | None = None) -> list[str]:
         """Heal all active faults, or those of one process; waits, and gives the names of what was healed."""
@@ -295,7 +312,7 @@ class FaultEngine:
                     record.why = choice.why + (f"; {met}" if met else "")
                     if reasons:
                         record.why += f"; waited {show_s(time.monotonic() - began)} because {', then '.join(reasons)}"
-                    return self._start(record, spec, choice, rng)
+                    return self._start(record, spec, choice, rng, self._fault_for(spec))
             if refused or (is_over and not reason):
                 record.error = refused or LOAD_IS_OVER
                 return None
@@ -354,7 +371,9 @@ class FaultEngine:
         ]
         return f"{', '.join(waiting_for)} had not recovered yet" if waiting_for else ""
 
-    def _start(self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random) -> ActiveFault:
+    def _start(
+        self, record: FaultRecord, spec: FaultSpec, choice: Choice, rng: random.Random, fault: Fault
+    ) -> ActiveFault:
         injection = Injection(
             record.id,
             choice,
@@ -370,7 +389,7 @@ class FaultEngine:
         )
         active = ActiveFault(
             record,
-            self._fault_for(spec),
+            fault,
             injection,
             load_start_ns=self._load_start_ns,
             probe=self._probes.get(choice.cluster.name) if choice.cluster is not None else None,

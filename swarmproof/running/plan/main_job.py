@@ -1,9 +1,12 @@
 """The plan of the main job, derived from the options of a plain `locust` command."""
 
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, Final
 
+from swarmproof.protocols.host import BadHost, parse_host
 from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.targets.runtime.agent.folder import has_agent
 
 #: The reference server behind each host option of the scenario `mixed`.
 TARGET_OF_OPTION: Final = {
@@ -36,9 +39,21 @@ class Job:
     run_dir: str = ""
     launch: dict[str, Any] = field(default_factory=dict)
 
+    @cached_property
+    def controlled(self) -> dict[str, str | None]:
+        """The `hosts` that become targets: those that the job starts, and those whose servers all run under agents."""
+        return {option: address for option, address in self.hosts.items() if address is None or _has_agents(address)}
+
     @property
-    def starts_cluster(self) -> bool:
-        return "kv_host" in self.hosts and self.hosts["kv_host"] is None
+    def controls_cluster(self) -> bool:
+        return "kv_host" in self.controlled
+
+
+def _has_agents(address: str) -> bool:
+    try:
+        return all(has_agent(host) for host, _ in parse_host(address).addresses)
+    except BadHost:  # the user class reports that, or knows the scheme
+        return False
 
 
 def leader_kills(run_time_s: float | None) -> list[dict[str, str]]:
@@ -53,9 +68,8 @@ def leader_kills(run_time_s: float | None) -> list[dict[str, str]]:
 
 
 def plan_text(job: Job) -> str:
-    """The plan as TOML, as it is stored with the run. Only a cluster that the job starts itself gets a fault."""
-    kinds = [TARGET_OF_OPTION[option] for option, address in job.hosts.items() if address is None]
-    faults = leader_kills(job.run_time_s) if job.starts_cluster else []
+    """The plan as TOML, as it is stored with the run. Only a cluster that the job controls gets a fault."""
+    faults = leader_kills(job.run_time_s) if job.controls_cluster else []
     title = "The main job: " + ("load, a kill of the Raft leader, and a verdict" if faults else "load and a verdict")
     load = {
         "locustfile": "mixed",
@@ -64,15 +78,22 @@ def plan_text(job: Job) -> str:
         "run_time": job.run_time_s and f"{job.run_time_s}s",
         "workers": job.processes,
     }
-    # For the Partition button. The proxy needs no privileges, but it costs time, so a headless job has none.
-    links = {"raft": "peers"} if job.web else {}
     tables = [
-        *(_table("[[target]]", {"kind": kind, "links": links.get(kind)}) for kind in kinds),
+        *(_target(TARGET_OF_OPTION[option], address, web=job.web) for option, address in job.controlled.items()),
         _table("[load]", load),
         _table("[load.options]", {option: job.hosts.get(option, "") for option in TARGET_OF_OPTION}),
         *(_table("[[fault]]", fault) for fault in faults),
     ]
     return "\n".join([f"title = {toml_text(title)}\n", *tables])
+
+
+def _target(kind: str, address: str | None, *, web: bool) -> str:
+    values: dict[str, Any] = {"kind": kind, "attach": address}
+    if kind == "raft":
+        values["nodes"] = len(parse_host(address).addresses) if address else None
+        # For the Partition button. The proxy needs no privileges, but it costs time, so a headless job has none.
+        values["links"] = "peers" if web else None
+    return _table("[[target]]", values)
 
 
 def _table(header: str, values: dict[str, Any]) -> str:

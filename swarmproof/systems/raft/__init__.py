@@ -14,7 +14,7 @@ from swarmproof.targets.stores.systems import (
 
 RAFT = System(
     f"{__name__}.target:RaftTarget",
-    "swarmproof.targets.tables:QuorumTable",
+    f"{__name__}.config:RaftTable",
     limits_connections=True,
     capabilities=REPLICATED | {FRAMES, PEER_FRAMES, IN_FLIGHT, DISK_FAULT_FILE, COMPACTION},
     plans=Path(__file__).with_name("plans"),

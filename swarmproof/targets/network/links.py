@@ -164,6 +164,8 @@ class LinkControl:
                 )
             self.names |= {plan.name for plan in plans}
             self.framed = self.framed - {plan.name for plan in plans} | {plan.name for plan in plans if plan.framed}
+            if impaired := {plan.name for plan in plans for layer in self._layers.values() if plan.name in layer}:
+                self._set(impaired)  # a link that is replaced during a fault keeps its toxics
 
     def opened(self) -> list[LinkPlan]:
         """With both hosts filled in."""

@@ -43,11 +43,17 @@ class ControlError(Exception):
 class ControlServer:
     """Answers on `run`/control.sock until closed. `handle(request) -> reply` runs in a thread per connection.
 
-    `protect` gets each path that must be removed if this process is killed. Errors: ControlError.
+    `protect` gets each path that must be removed if this process is killed. With `is_shared`, the socket itself
+    is in `run`, for callers in other containers, which cannot see our temporary folder. Errors: ControlError.
     """
 
     def __init__(
-        self, run: RunDirectory, handle: Callable[[Request], Reply], protect: Callable[[Path], None] = lambda path: None
+        self,
+        run: RunDirectory,
+        handle: Callable[[Request], Reply],
+        protect: Callable[[Path], None] = lambda path: None,
+        *,
+        is_shared: bool = False,
     ) -> None:
         self.path = run.file(CONTROL_SOCKET)
         self._handle = handle
@@ -55,7 +61,7 @@ class ControlServer:
         self._closing = False
         self._folder: Path | None = None
         try:
-            self._folder = _sockets.reserve(self.path, protect)
+            self._folder = None if is_shared else _sockets.reserve(self.path, protect)
             self._listener = _sockets.listen(self.path, BACKLOG)
         except OSError as error:
             self._remove_files()

@@ -65,6 +65,16 @@ def nginx() -> str:
     return images.make_image("local/nginx", [require("nginx")], texts=folders, changes=[command])
 
 
+def prometheus_as(name: str) -> str:
+    """Under a public name, with the paths and the user of that image."""
+    return _derive(
+        name,
+        f"FROM {images.make_image('local/prometheus', [require('prometheus')])}",
+        "RUN echo nobody:x:65534:65534::/: >> /etc/passwd && mkdir /prometheus && chown nobody /prometheus",
+        'CMD ["prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]',
+    )
+
+
 def python_as(name: str) -> str:
     """Under a public name. Compiling every locked package would take longer than compiling those that are imported."""
     return _derive(name, f"FROM {python()}", "ENV PIP_COMPILE=0")

@@ -119,7 +119,20 @@ class SwarmGate:
             )
         if is_changed and getattr(environment, "is_host_fixed", False):
             return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
-        return self._invalid_load()
+        return self._leaves_target() or self._invalid_load()
+
+    def _leaves_target(self) -> str:
+        """An option such as `--kv-host` must not lead away from a target, whose faults would then hit no load."""
+        options = self._environment.parsed_options
+        names = {getattr(user, "host_option", "") for user in self._environment.user_classes}
+        for name in sorted(names & request.form.keys()):
+            old, new = (
+                str(text).strip().partition(",")[0] for text in (getattr(options, name, ""), request.form[name])
+            )
+            if old != new and {old, new} & {row.get("address") for row in self._live.status().nodes} == {old}:
+                flag = f"--{name.replace('_', '-')}"
+                return f"{label_of(options, name)}: faults act on this target; to load another, restart with {flag}"
+        return ""
 
     def _invalid_load(self) -> str:
         """Resolve the load as it will be once Locust has stored the fields."""

@@ -168,6 +168,8 @@ def test_two_tests_in_the_web_ui(locust: Locust, run: RunDirectory) -> None:
     live.wait_for(lambda: len(live.request("stats/requests").get("workers", ())) == 2, "the workers")
     form = {"user_count": 20, "spawn_rate": 20, "host": "kv://127.0.0.1:1"}
     assert requests.post(f"{live.web_url}/swarm", form, timeout=60).status_code == 400
+    form = {"user_count": 20, "spawn_rate": 20, "kv_host": "kv://127.0.0.1:1"}
+    assert "--kv-host" in requests.post(f"{live.web_url}/swarm", form, timeout=60).json()["message"]
     live.swarm(20, run_time="10m")
     wait_for_load(run)
     live.press("stop")
