@@ -84,6 +84,8 @@ class Asked:
     why_outdated: str = ""
     #: Since when users had connections that lacked the requests of their `on_start`, if they did.
     without_setup_ns: int | None = None
+    #: For each of `faults` that ended nodes, when its only victim was started again; None if that is not known.
+    down_until_ns: Mapping[FaultPeriod, int | None] = field(default_factory=dict)
 
     @property
     def is_run(self) -> bool:

@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 
 from swarmproof.faults.scheduling.schedule import ScheduledFault
+from swarmproof.records.loads.fault_delays import last_to_start, latest_first_fault_s
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.wording import describe_classes
 from swarmproof.records.periods import show_s
@@ -20,6 +21,8 @@ def print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
     has_shape = plan.load.run_time is None and bool(resolved.shapes)
     if resolved.shapes is None:
         printer.warn("the locustfile cannot be imported yet, so the loads of its classes are not shown")
+    if warning := _late_writes(resolved):
+        printer.warn(warning)
     if profile.has_load_or_iterations and profile.is_finite:
         most_s = min(filter(None, (plan.load.run_time, profile.length_s)), default=None)
         length = "until every class is done" + (f" (no task starts after {show_s(most_s)})" if most_s else "")
@@ -29,6 +32,24 @@ def print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
         length = HOW_LONG
     print_schedule(
         plan, resolved.schedule, printer, resolved.network, has_shape=has_shape, length=length, profile=profile
+    )
+
+
+def _late_writes(resolved: ResolvedPlan) -> str:
+    """Warn of a class that starts after all faults. Only a run shows which classes write to a ledger."""
+    schedule, late = resolved.schedule, last_to_start(resolved.profile)
+    over_s = max((fault.due_s + fault.spec.duration_s for fault in schedule), default=math.inf)
+    if not late.start_s or late.start_s < over_s or not resolved.defines.final_reads.get("ledgers"):
+        return ""
+    run_time_s, first_s = resolved.plan.load.run_time, schedule[0].due_s
+    can_wait = late.start_s < latest_first_fault_s(resolved.profile, run_time_s, first_s, resolved.last_deadline_s)
+    if can_wait:
+        outcome = "the faults will be delayed until then; schedule them later"
+    else:
+        outcome = f"no write will be at risk, and the verdict will be unknown; start {late.name} earlier, or run longer"
+    return (
+        f"{late.name} starts at {show_s(late.start_s)}, and the faults are over at {show_s(over_s)}: "
+        f"if it makes the first writes to a ledger, {outcome}"
     )
 
 

@@ -209,6 +209,10 @@ FEATURES = {
         "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[http-0-healthy]",
         "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[rpc-2-forgetful]",
     ),
+    "writes at risk": (
+        "workloads/ledger/test_risk.py::test_a_fault_waits_for_a_late_writer[healthy]",
+        "workloads/ledger/test_risk.py::test_a_server_that_keeps_nothing_does_not_pass_with_writes_after_the_kill",
+    ),
     "values": (
         "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-plain-entries]",
         "ground_truth/values/test_runs.py::test_the_counts_equal_the_damage[workers-empties]",

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
 from swarmproof.commands.new import plan
+from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import without_tls
@@ -45,7 +46,7 @@ host = {host}  # a service, and its port inside the container
 [[fault]]
 kind = "kill"
 target = {service}
-at = "10s"
+{at}
 restart_after = "2s"
 {partition}
 [thresholds]
@@ -123,6 +124,7 @@ def draft(file: Path, locustfile: Path | None, host: str | None, output: Path) -
         keys=keys,
         locustfile=toml_text(plan.seen_from(folder, locustfile or usual[0])),
         host=toml_text(url),
+        at=fault_time(locustfile or usual[0]).line,
         timing=timing_lines(locustfile or usual[0]),
         service=service,
         partition=_PARTITION.format(service=service, dependency=toml_text(peers[0])) if peers else "",

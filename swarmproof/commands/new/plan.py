@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from swarmproof.commands.new.class_schemes import schemes_in
+from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
@@ -49,7 +50,7 @@ _FAULT: Final = """\
 [[fault]]
 kind = "kill"
 target = "server"
-at = "10s"
+{at}
 restart_after = "2s"
 """
 _PLAN: Final = """\
@@ -95,7 +96,7 @@ def write_plan(locustfile: Path, command: str | None, host: str | None, output: 
 def warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
     """What the user must check in the plan. Errors: NewFilesError."""
     server = _find_server(locustfile, command, host)
-    return server.warning if command else None
+    return "; ".join(filter(None, (server.warning, fault_time(locustfile).warning))) or None if command else None
 
 
 def write_new(output: Path, text: str) -> None:
@@ -122,13 +123,14 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         given_port="" if server.port and "{port}" in (command or "") else "# ",
         port_note=f"# Check: {server.warning}.\n" if command and server.warning else "",
     )
+    fault = _FAULT.format(at=fault_time(locustfile).line)
     return _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
         target=target if command else _commented(target),
         locustfile=toml_text(seen_from(folder, locustfile)),
         host=f"host = {toml_text(server.host)}" if server.host else _NO_HOST,
         timing=timing_lines(locustfile, has_fault=bool(command)),
-        fault=_FAULT if command else _commented(_FAULT),
+        fault=fault if command else _commented(fault),
         limits=LIMITS[bool(command)],
     )
 

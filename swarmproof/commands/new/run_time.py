@@ -34,12 +34,12 @@ def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:
 
 def _declares_load(file: Path) -> bool:
     """Whether it has a `Load` that sets more than `fresh_session`."""
-    calls = (node for node in _nodes_of(file) if isinstance(node, ast.Call))
+    calls = (node for node in nodes_of(file) if isinstance(node, ast.Call))
     loads = (call for call in calls if ast.unparse(call.func) in ("Load", "swarmproof.Load"))
     return any(keyword.arg != "fresh_session" for call in loads for keyword in call.keywords)
 
 
-def _nodes_of(file: Path) -> list[ast.AST]:
+def nodes_of(file: Path) -> list[ast.AST]:
     try:
         return list(ast.walk(ast.parse(file.read_bytes())))
     except (OSError, SyntaxError, ValueError):
@@ -49,7 +49,7 @@ def _nodes_of(file: Path) -> list[ast.AST]:
 def _shapes_in(file: Path, root: Path, depth: int) -> dict[str, bool]:
     """Return the shapes that a module defines or imports from under `root`, and whether each is not abstract."""
     shapes: dict[str, bool] = {}
-    for node in _nodes_of(file):
+    for node in nodes_of(file):
         if isinstance(node, ast.ImportFrom) and node.module and depth:
             folder = file.parent if node.level else root
             theirs = _shapes_in(folder / f"{node.module.replace('.', '/')}.py", root, depth - 1)

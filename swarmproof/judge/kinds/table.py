@@ -727,6 +727,15 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         remedy="call ref.acknowledge() or ref.refuse() in the block",
     ),
+    ledgers.NOTHING_AT_RISK: Kind(
+        DATA,
+        "A ledger's writes all came after the faults, which therefore could lose none",
+        effect=UNKNOWN,
+        tolerances=("no-risk",),
+        remedy="inject the fault later, or make the first writes earlier",
+        names_subjects=True,
+    ),
+    ledgers.UNCHECKED_BLOCKS: Kind(DATA, "A ledger's block ran outside the test, as in a clean-up", effect=NOTED),
     ledgers.INDETERMINATE_WRITES: Kind(
         DATA,
         "Writes were indeterminate outside the faults",

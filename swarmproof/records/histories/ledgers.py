@@ -82,6 +82,8 @@ ALTERED_ENTRIES: Final = "altered entries"
 UNDECIDED_WRITES: Final = "undecided writes"
 INDETERMINATE_WRITES: Final = "indeterminate writes"
 STALLED_LEDGER: Final = "stalled ledger"
+NOTHING_AT_RISK: Final = "nothing at risk"
+UNCHECKED_BLOCKS: Final = "unchecked blocks"
 
 MAX_REQUEST_LENGTH: Final = 300
 _CHUNK: Final = 5000
@@ -164,6 +166,10 @@ class Reading(NamedTuple):
     outside: Sequence[Sequence[Any]] = ()
     path: str = ""
     old_rows_gone: int = 0
+    #: For how long a listener had no subscription, the required writes of those periods, and how many of them it lacks.
+    away_s: float = 0.0
+    sent_while_away: int = 0
+    missing_while_away: int = 0
 
 
 def as_text(value: object) -> str:

@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.judge.files import judge_file
 from swarmproof.records.histories.block_traces import BlockTrace
+from swarmproof.records.histories.events import read_events
 from swarmproof.records.histories.ledgers import CONFIRMED, DECLINED, STOPPED
 from swarmproof.records.histories.operations import INFO
 from swarmproof.records.run.faults import FaultRecord, append_fault
@@ -46,6 +47,12 @@ def add_fault(shop: Any, from_ns: int, healed_ns: int) -> None:
     append_fault(shop.run, fault)
 
 
+def add_fault_after_first_write(shop: Any) -> None:
+    """The other writes are within its recovery deadline."""
+    at_ns = min(event.return_ns for event in read_events(shop.run) if event.what == "write" and event.return_ns)
+    add_fault(shop, at_ns, at_ns + 1)
+
+
 @pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("pattern", "cause", "expected"),
@@ -69,9 +76,8 @@ def test_indeterminate_writes_are_evidence(tmp_path: Path, pattern: str, cause: 
 
 @pytest.mark.parametrize(("pattern", "expected"), [("a" + "m" * 20 + "a", PLAIN), ("a" * 20 + "m" * 20, STALLED)])
 def test_a_fault_explains_them_if_the_ledger_works_again(tmp_path: Path, pattern: str, expected: object) -> None:
-    before_ns = time.monotonic_ns()
     shop = shop_with(tmp_path, pattern)
-    add_fault(shop, before_ns - 1000, before_ns)
+    add_fault_after_first_write(shop)
     assert result(shop) == expected
 
 
@@ -87,9 +93,8 @@ def test_an_invariant_needs_working_ledgers(tmp_path: Path, pattern: str, tolera
 
 
 def test_a_fault_explains_a_block_that_broke_off(tmp_path: Path) -> None:
-    before_ns = time.monotonic_ns()
     shop = shop_with(tmp_path, "aama", cause=CONFIRMED)
-    add_fault(shop, before_ns - 1000, before_ns)
+    add_fault_after_first_write(shop)
     assert result(shop) == PLAIN
 
 

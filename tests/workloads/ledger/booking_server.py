@@ -2,6 +2,7 @@
 
 Each line of `log` is an operation that it has applied, or a message that it has published, with the number of its
 subscribers. A restart replays the log. If it is forgetful, that leaves out the operations with the mark "early".
+While the file `hold-subscribers` exists, it ends the streams and begins none.
 """
 
 import json
@@ -9,6 +10,7 @@ import queue
 import sys
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -55,7 +57,12 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         while True:
-            self.wfile.write(refs.get().encode() + b"\n")
+            with suppress(queue.Empty):
+                self.wfile.write(refs.get(timeout=0.01).encode() + b"\n")
+            with LOCK:
+                if refs.empty() and Path("hold-subscribers").exists():
+                    subscribers.remove(refs)
+                    return
 
     def log_message(self, *_):
         pass

@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from swarmproof.records.histories import events
-from swarmproof.records.histories.ledgers import LedgerLog
+from swarmproof.records.histories.ledgers import UNCHECKED_BLOCKS, LedgerLog
 from swarmproof.records.recorder import Recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage import streams
@@ -176,7 +176,9 @@ def test_blocks_outside_a_test_are_reported(run, command, workers):
     run.start("script.py", *options, command=command, users=2, rate=10, workers=workers)
     result = run.wait()
     assert result.returncode == 0
-    assert all(f"ledger {name}: the block at script.py:" in result.console for name in ("bookings", "others"))
+    noted = {note["subject"] for note in result.verdict["observations"] if note["kind"] == UNCHECKED_BLOCKS}
+    assert noted == {"bookings", "others"}
+    assert all(f"ledger {name}: the block at script.py:" in result.console for name in noted)
 
 
 @pytest.mark.extended

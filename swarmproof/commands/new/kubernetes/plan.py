@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.commands.new import compose, plan
 from swarmproof.commands.new.class_schemes import schemes_in
+from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.kubernetes.entry import Entry, rank_entries
 from swarmproof.commands.new.kubernetes.search import MAX_DEPTH, Application, find_applications
 from swarmproof.commands.new.protocol import NewFilesError
@@ -41,7 +42,7 @@ locustfile = {locustfile}
 [[fault]]
 kind = "delete"
 target = {target}
-at = "10s"
+{at}
 
 [thresholds]
 {limits}
@@ -143,6 +144,7 @@ def _draft(options: Options, locustfile: Path | None, output: Path) -> Draft:
         hosts="\n# ".join(_host_lines(entries, script)),
         # Unlike a pod's name, this stays right when the number of replicas changes.
         target=toml_text(f"random of {definition.behind(entry.service, entry.port)[0]}"),
+        at=fault_time(script).line,
         timing=timing_lines(script),
         limits=plan.LIMITS[True],
     )

@@ -20,7 +20,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, plural
 from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.histories.operations import OK, HistoryError
-from swarmproof.records.run.faults import InjectedStatus
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord, InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
 
 
@@ -45,6 +45,7 @@ def _run_checker(case: Case, workload: str) -> list[Assessment]:
         is_stated=bool(case.stated),
         why_outdated=case.read_back.late_leaders,
         without_setup_ns=case.without_setup_ns,
+        down_until_ns={FaultPeriod.of(fault): _down_until_ns(fault) for fault in case.faults if fault.ends_nodes},
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, fault_windows=windows)
@@ -67,6 +68,12 @@ def _run_checker(case: Case, workload: str) -> list[Assessment]:
     if workload != LEDGER:  # a ledger knows the status of each write
         found = [with_replaced_replies(check, case) for check in found]
     return found if checker.handles_gaps else [with_lost_workers(check, case.unsalvaged_workers) for check in found]
+
+
+def _down_until_ns(fault: FaultRecord) -> int | None:
+    """Return the earliest that its only victim can have been started again. The heal ends when that is ready."""
+    away_s = fault.times.away_s
+    return fault.requested_ns + int(away_s * 1e9) if away_s is not None and len(fault.members) == 1 else None
 
 
 def _failed(workload: str, why: str, next_step: str = "") -> list[Assessment]:

@@ -14,10 +14,10 @@ from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, plural, share
 from swarmproof.records.histories import ledgers as records
-from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead
+from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead, Reading
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import discrepancies as kinds
-from swarmproof.workloads.ledger.checking import evidence, indeterminate
+from swarmproof.workloads.ledger.checking import evidence, exposure, indeterminate
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.declarations import advice_for_indeterminate
 from swarmproof.workloads.ledger.checking.discrepancies import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
@@ -35,6 +35,7 @@ _NAMES: Final = {
     kinds.REFUSED_EDITS: "refused edit",
 }
 _KEEP_WORK: Final = "keep accepted work durably until it is done, or raise within= if it is only slow"
+_RESUME: Final = "keep messages for a client that reconnects, and have listen= resume after the last one that it got"
 
 
 def assess_ledger(audit: Audit, conclusion: Conclusion) -> Assessment:
@@ -75,6 +76,8 @@ def _violation(audit: Audit, conclusion: Conclusion, sentence: str) -> Finding:
     else:
         kind = LEDGER if kinds.WRONG_CONTENTS in found else records.REFUSED_ENTRIES
     step = _KEEP_WORK if _lacks_deferred_work(audit, conclusion) else ""
+    if found == {LOST} and audit.how.missing_while_away >= len(conclusion.proven[LOST]):
+        step = _RESUME
     return Finding.of(kind, INVALID, sentence, step, subject=audit.name)
 
 
@@ -164,6 +167,9 @@ def _results(audit: Audit, conclusion: Conclusion, outcomes: Ints) -> dict[str, 
         facts["maybe_restored"] = audit.edits.maybe_restored
     if late := _late_reads(audit):
         facts["late"] = max(read.writes for read in late)
+    if how.reconnections is not None:
+        facts |= {"listener_away_s": round(how.away_s, 3), "sent_while_away": how.sent_while_away}
+        facts["missing_while_away"] = how.missing_while_away
     if how.reads:
         facts |= {"reads": how.reads, "vanished": next(iter(how.vanished), 0)}
     return facts | evidence.details(audit.writes, counted.copies, proven, audit.asked)
@@ -173,10 +179,11 @@ def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) 
     if lost := facts["lost"]:
         missing = f"still missing after {audit.ledger.within_s:g} s" if audit.ledger.within_s else "missing"
         least, total = "at least " if conclusion.gap else "", facts["acknowledged"]
+        away = _missed_while_away(audit.how, lost)
         if leader := audit.ledger.follows:
-            yield f"{missing} for {least}{grouped(lost)} of {plural(total, 'write')} found in {leader}"
+            yield f"{missing} for {least}{grouped(lost)} of {plural(total, 'write')} found in {leader}{away}"
         else:
-            yield f"{least}{share(lost, total, 'acknowledged write')} {missing}"
+            yield f"{least}{share(lost, total, 'acknowledged write')} {missing}{away}"
     if facts["duplicated"]:
         yield f"{plural(facts['duplicated'], 'write')} took effect more than once"
     if facts["refused_present"]:
@@ -197,6 +204,14 @@ def _violations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]) 
             yield _never_shown(stale, "other edit" if facts.get(kinds.LOST_EDITS) else "edit")
 
 
+def _missed_while_away(how: Reading, lost: int) -> str:
+    if not how.away_s:
+        return ""
+    away = min(how.missing_while_away, lost)
+    others = f", {grouped(lost - away)} while it was subscribed" if lost > away else ""
+    return f" ({grouped(away)} sent while the listener was away for {how.away_s:.1f} s{others})"
+
+
 def _never_shown(stale: Sequence[kinds.Discrepancy], noun: str) -> str:
     edits = len({(discrepancy.key, discrepancy.step.call_ns) for discrepancy in stale})
     return f"{plural(edits, noun)} did not read back and may be lost"
@@ -205,16 +220,19 @@ def _never_shown(stale: Sequence[kinds.Discrepancy], noun: str) -> str:
 def _why_valid(audit: Audit, facts: Mapping[str, Any]) -> str:
     once = " exactly once" if audit.how.counts and audit.tally and not audit.tally.by_id else ""
     values = audit.edits.values.compared if audit.edits else 0
+    sent, away = audit.how.sent_while_away, ""
+    if audit.how.away_s:
+        away = f" ({grouped(sent)} sent while the listener was away for {audit.how.away_s:.1f} s)"
     if audit.ledger.follows:
         same = ", with the same values" if values else ""
-        return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {audit.ledger.follows}{same}"
+        return f"found{once} for each of {plural(facts['acknowledged'], 'write')} in {audit.ledger.follows}{same}{away}"
     if not (values or audit.steps):
-        return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}"
+        return f"{plural(facts['acknowledged'], 'acknowledged write')} all found{once}{away}"
     nouns = {"acknowledged": "write", "changes": "edit", "deletions": "deletion"}
     *others, last = [plural(facts[kind], noun) for kind, noun in nouns.items() if facts.get(kind)]
     listed = f"{', '.join(others)} and {last}" if others else last
     contents = f", and the right contents in {entries(values)}" if values else ""
-    return f"after {listed}, the final read has the right entries{contents}"
+    return f"after {listed}, the final read has the right entries{contents}{away}"
 
 
 def _write_sentence(audit: Audit, step: Step, example: Mapping[str, Any]) -> str:
@@ -283,7 +301,7 @@ def _unchecked_contents(audit: Audit, facts: Mapping[str, Any]) -> Iterator[str]
     name, how, edits = audit.name, audit.how, audit.edits
     if count := len(audit.before_listener):
         yield f"the messages of {name} for {plural(count, 'write')} made before its listener began, as in a setup"
-    if how.reconnections:
+    if how.reconnections and not how.away_s:  # releases up to 0.5.0 did not measure it
         yield f"what {name} was sent while its listener reconnected ({plural(how.reconnections, 'time')})"
     if not (edits and edits.values.compared):
         why = "no value was compared with the final read" if how.has_values else "only their existence was checked"
@@ -347,6 +365,7 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
             subject = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
             yield Observation(kind, name, f"{name}: {subject} {what}")
     yield from _late_entries(audit)
+    yield from exposure.nothing_at_risk(audit)
     yield from _edit_observations(audit, conclusion.proven.get(kinds.STALE_READS, ()))
     if undecided := conclusion.doubt(Cause.UNDECIDED):
         yield Observation.from_message(records.UNDECIDED_WRITES, name, undecided.message.with_prefix(f"{name}: "))

@@ -4,7 +4,10 @@ It is a reader and not a user: a user that outlasts the others would stretch the
 """
 
 import time
+from array import array
+from bisect import bisect_left
 from collections.abc import Callable, Iterable
+from itertools import zip_longest
 from typing import Any, Final
 
 import gevent
@@ -35,24 +38,58 @@ _SUBSCRIBED_S: Final = 5.0
 _MAX_RECEIVED: Final = 5_000_000
 
 
+class Absences:
+    """The periods from the end of a listener's function until it has subscribed again."""
+
+    def __init__(self) -> None:
+        self._begins_ns, self._ends_ns = array("q"), array("q")
+
+    def begin(self) -> None:
+        if len(self._begins_ns) == len(self._ends_ns):
+            self._begins_ns.append(time.monotonic_ns())
+
+    def end(self, at_ns: int = 0) -> None:
+        if len(self._begins_ns) > len(self._ends_ns):
+            self._ends_ns.append(at_ns or time.monotonic_ns())
+
+    @property
+    def total_s(self) -> float:
+        periods = zip_longest(self._begins_ns, self._ends_ns, fillvalue=time.monotonic_ns())
+        return sum(end_ns - begin_ns for begin_ns, end_ns in periods) / NS_PER_S
+
+    def overlap(self, from_ns: int, to_ns: int) -> bool:
+        """Return whether the listener was away at some moment of this period."""
+        first = bisect_left(self._ends_ns, from_ns)
+        return first < len(self._begins_ns) and self._begins_ns[first] <= to_ns
+
+
 class _WaitingClient(ReadClient):
     """A subscription may be quiet for any time."""
 
     is_subscribing = False
     #: When the first stream began or the first message arrived, or 0.
     subscribed_ns = 0
+    is_logging_in = False
+
+    def __init__(self, environment: Any, host: str | None, user: Any) -> None:
+        super().__init__(environment, host, user)
+        self.absences = Absences()
 
     def note_subscription(self) -> None:
         self.subscribed_ns = self.subscribed_ns or time.monotonic_ns()
+        self.absences.end()
 
     def _http_request(self, method: Any, url: Any, *arguments: Any, **options: Any) -> requests.Response:
         self.is_subscribing = streams = bool(options.get("stream"))
+        began_ns = time.monotonic_ns()
         try:
             response = super()._http_request(method, url, *arguments, **{"timeout": (CONNECT_S, None)} | options)
         finally:
             self.is_subscribing = False
         if streams:
             self.note_subscription()
+        elif not self.is_logging_in:  # a long poll listens while it waits for its response
+            self.absences.end(began_ns)
         return response
 
     def _protocol_method(self, name: str) -> Any:
@@ -68,6 +105,8 @@ class _WaitingClient(ReadClient):
     def note_call(self, *, writes: bool, streams: bool = False) -> None:
         if streams:
             self.note_subscription()
+        elif not self.is_logging_in:  # a call that subscribes looks like any other
+            self.absences.end()
 
 
 class Listener:
@@ -79,7 +118,7 @@ class Listener:
         self._received: list[Any] = []
         self._broken = ""
         self._started_ns = 0
-        self._is_logging_in = False
+        self.absences = self._client.absences
         run_time_s = getattr(environment.parsed_options, "run_time", None)
         self._patience_s = min(_SUBSCRIBED_S, run_time_s / 2) if run_time_s else _SUBSCRIBED_S
         self.reconnections = 0
@@ -98,7 +137,7 @@ class Listener:
         began = time.monotonic()
         deadline = began + _CONNECTED_S
         while (now := time.monotonic()) < deadline and not self._client.subscribed_ns:
-            if self._is_logging_in or self._client.is_subscribing:
+            if self._client.is_logging_in or self._client.is_subscribing:
                 deadline = max(deadline, min(now + _CONNECTED_S, began + self._patience_s))
             gevent.sleep(0.01)
         self._started_ns = time.monotonic_ns()
@@ -141,9 +180,9 @@ class Listener:
             self._client.error, is_denied = None, False
             try:
                 if self._login is not None:
-                    self._is_logging_in = True
+                    self._client.is_logging_in = True
                     self._login_response = run_login(self._login, self._client)
-                    self._is_logging_in = False
+                    self._client.is_logging_in = False
                 for value in cooperatively(self._listen(self._client)):
                     if len(self._received) == _MAX_RECEIVED:
                         self._broken = f"listen= yielded more than {_MAX_RECEIVED} values"
@@ -162,6 +201,7 @@ class Listener:
                     self.doubt = self.doubt or f"listen= raised {describe(error)}"
                 if is_cut and not is_spared():
                     self._cut_at_s.add(time.monotonic_ns() // NS_PER_S)
+            self.absences.begin()
             self._client.close_protocol()  # a second subscription on it would repeat each message
             self.reconnections += 1
             gevent.sleep(_DENIED_S if is_denied else _RECONNECT_S)

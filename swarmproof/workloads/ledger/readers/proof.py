@@ -1,6 +1,7 @@
 """Proves each reader on an acknowledged write while the load runs. Scheduled faults wait for that."""
 
 import contextlib
+import math
 import time
 from collections.abc import Sequence
 from typing import Final
@@ -8,16 +9,23 @@ from typing import Final
 import gevent
 from gevent.event import Event
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.final_reading.phase import FinalReadPhase
+from swarmproof.load.fleet.load_control.profiles import load_options
 from swarmproof.load.fleet.recording.observers import observing
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.loads.fault_delays import latest_first_fault_s
 from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run_directory import RunDirectoryError
+from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
@@ -25,7 +33,7 @@ from swarmproof.workloads.ledger.readers.read_writes import Write, first_changes
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 
 #: Faults wait this long plus `within`, from the start or from the latest request of a resource's proof. They wait
-#: at most for half of the run time.
+#: at most for half of the run time. While a ledger has no acknowledged write, they wait as long as the load allows.
 HOLD_S: Final = 10.0
 #: Less than the time after which a run gives up on a fault that is due.
 _MAX_RENEWED_HOLD_S: Final = 110.0
@@ -36,6 +44,8 @@ GRACE_S: Final = 5.0
 _CANDIDATES: Final = 500
 _LOOKUPS: Final = 3
 _BACKOFF: Final = 1.3
+#: The users may share this process, so the search for a first write gets about this share of the time.
+_SEARCH_SHARE: Final = 0.2
 
 
 def proof_problem(acknowledged: Sequence[Write], snapshot: Snapshot, listener: Listener | None = None) -> Message:
@@ -63,12 +73,16 @@ class Proof:
     def __init__(self, phase: FinalReadPhase, readers: Sequence[Reader], log: EventLog) -> None:
         self._phase, self._readers, self._log = phase, readers, log
         self._problems: dict[Reader, str] = {}
+        #: The readers whose ledgers had no acknowledged write at their latest attempt.
+        self._without_writes = set(readers)
+        self._hold_until = 0.0
         self._stopped, self._has_baseline = Event(), Event()
         run_time_s = getattr(phase.environment.parsed_options, "run_time", None) or float("inf")
         self._hold_s = HOLD_S + max(reader.ledger.within_s or 0 for reader in readers)
         self._hold_limit = time.monotonic() + min(run_time_s / 2, max(self._hold_s, _MAX_RENEWED_HOLD_S))
+        self._announce_at = time.monotonic() + HOLD_S
         self._drivers = [reader.ledger.driver for reader in readers if reader.ledger.driver is not None]
-        self._hold_faults(readers)
+        self._hold_faults(readers, self._hold_limit)
         baseline_s = min(BASELINE_S, run_time_s / 4)
         gevent.get_hub().loop.update_now()
         self._greenlet = gevent.spawn(self._run, time.monotonic() + baseline_s)
@@ -83,11 +97,35 @@ class Proof:
         """Try to prove a reader now."""
         self._prove_all([reader])
 
-    def _hold_faults(self, pending: Sequence[Reader]) -> None:
-        self._hold_until = min(time.monotonic() + self._hold_s, self._hold_limit)
+    def _hold_faults(self, pending: Sequence[Reader], limit: float) -> None:
+        self._hold_until = max(self._hold_until, min(time.monotonic() + self._hold_s, limit))
         has_ledger = any(reader.ledger.driver is None for reader in pending)
         why = "a ledger's reader had not yet found a write" if has_ledger else "a resource had not yet been proved"
         self._phase.hold_faults(why, self._hold_until - time.monotonic())
+
+    def _latest_first_fault(self) -> float:
+        """Return until when the planned faults can wait for a first write (monotonic); 0 if there are none."""
+        environment = self._phase.environment
+        try:
+            info = read_run_info(self._phase.run)
+        except (RunDirectoryError, OSError):  # the judge reports it
+            return 0.0
+        if not (info.schedule and info.load.start_ns):
+            return 0.0
+        first_due_s = min(fault.due_s or 0.0 for fault in info.schedule)
+        options = load_options(environment)
+        latest_s = latest_first_fault_s(info.load.profile, options.run_time_s, first_due_s, options.last_deadline_s)
+        return info.load.start_ns / NS_PER_S + latest_s
+
+    def _await_first_writes(self, pending: Sequence[Reader]) -> None:
+        """A fault before a ledger's first write could lose nothing."""
+        if not (waiting := [reader for reader in pending if reader in self._without_writes]):
+            return
+        self._hold_faults(pending, limit := self._latest_first_fault())
+        if self._announce_at < (now := time.monotonic()) < limit:
+            self._announce_at = math.inf
+            names = name_some(sorted({reader.origin for reader in waiting}))
+            self._phase.say(f"faults wait up to {limit - now:.0f} s more for the first acknowledged write to {names}")
 
     @observing()
     def _run(self, baseline_until: float) -> None:
@@ -103,11 +141,15 @@ class Proof:
         pending = list(self._readers)
         pause_s, requests = 0.2, 0
         while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
+            began = time.monotonic()
             pending = self._prove_all(pending)
+            self._await_first_writes(pending)
             before, requests = requests, sum(driver.own_requests for driver in self._drivers)
             if requests > before:
-                self._hold_faults(pending)
+                self._hold_faults(pending, self._hold_limit)
             pause_s = min(pause_s * _BACKOFF, 1.0)
+            if self._without_writes.intersection(pending):  # the search for a first write reads the whole history
+                pause_s = max(pause_s, min((time.monotonic() - began) / _SEARCH_SHARE, HOLD_S / 2))
         self._phase.hold_faults("")
         for reader in pending:
             if problem := self._problems.get(reader):
@@ -131,6 +173,7 @@ class Proof:
         except HistoryError:  # the final read reports it
             return []
         writes = {name: writes_in(ledger) or first_changes(ledger) for name, ledger in ledgers.items()}
+        self._without_writes = {reader for reader in readers if not _has_acknowledged(reader, ledgers[reader.origin])}
         return [reader for reader in readers if not self._prove(reader, writes[reader.origin])]
 
     def _prove(self, reader: Reader, writes: list[Write]) -> bool:
@@ -192,6 +235,11 @@ class Proof:
             pages = reader.pages_read() if reader.ledger.read is not None else 0
             reader.samples.append(Sample(at_ns, snapshot.rows, frozenset(snapshot.first_rows), pages))
         return snapshot
+
+
+def _has_acknowledged(reader: Reader, ledger: LedgerHistory) -> bool:
+    has_write = any(write.status == OK and reader.can_find(write) for write in writes_in(ledger))
+    return has_write or (reader.listener is None and ACKNOWLEDGED in ledger.steps.column("outcome"))
 
 
 def _digests(values: Values | None) -> set[tuple[str, str]]:

@@ -291,6 +291,10 @@ class FinalRead:
         doubt = self._doubt() or Message("")
         how = Reading(is_lookup, snapshot.shows_duplicates, self._last_at - self._first_at, doubt.sentence)
         how = self._with_findings(how)
+        if listener := self.reader.listener:
+            sent = [write for write in self._expected if listener.absences.overlap(write.sent_ns, write.at_ns)]
+            missing = sum(not snapshot.has(write) for write in sent)
+            how = how._replace(away_s=listener.absences.total_s, sent_while_away=len(sent), missing_while_away=missing)
         log.end_read(
             number,
             snapshot.found.elements(),

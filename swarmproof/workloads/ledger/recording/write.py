@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
+from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.script_output import warn_on_console
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
@@ -148,7 +149,7 @@ class Writer:
             logger.warning("ledger %s: %s", self.name, message)
 
     def report_unchecked(self, place: Hashable) -> None:
-        """Report the first block that has no test to be recorded in."""
+        """Report the first block that has no test to be recorded in, on the console and in the result."""
         if self._has_unchecked:
             return
         self._has_unchecked = True
@@ -160,6 +161,7 @@ class Writer:
             "listener or a clean-up; blocks are checked from the setups until test_stop"
         )
         warn_on_console(logger, text)
+        listener_errors.record(lambda evidence: evidence.observe(records.UNCHECKED_BLOCKS, self.name, text))
 
 
 class Ref(str):
