@@ -17,7 +17,7 @@ from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead, Reading
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import discrepancies as kinds
-from swarmproof.workloads.ledger.checking import evidence, exposure, indeterminate
+from swarmproof.workloads.ledger.checking import doubts, evidence, indeterminate
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.declarations import advice_for_indeterminate
 from swarmproof.workloads.ledger.checking.discrepancies import DUPLICATED, LOST, WRITE_KINDS, Cause, Conclusion
@@ -365,7 +365,7 @@ def _observations(audit: Audit, conclusion: Conclusion, facts: Mapping[str, Any]
             subject = f"{grouped(count)} entries, such as {example}, were" if count > 1 else f"{example} was"
             yield Observation(kind, name, f"{name}: {subject} {what}")
     yield from _late_entries(audit)
-    yield from exposure.nothing_at_risk(audit)
+    yield from doubts.nothing_at_risk(audit)
     yield from _edit_observations(audit, conclusion.proven.get(kinds.STALE_READS, ()))
     if undecided := conclusion.doubt(Cause.UNDECIDED):
         yield Observation.from_message(records.UNDECIDED_WRITES, name, undecided.message.with_prefix(f"{name}: "))
