@@ -2,10 +2,11 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, NoReturn
 
 import typer
 
+from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.portable import system
 
 app = typer.Typer(name="new", no_args_is_help=True)
@@ -195,7 +196,12 @@ def api(
     from swarmproof.commands.new.api.command import Options, write_api
 
     lists = header or (), skip or (), include or (), parameter or ()
-    write_api(Options(description, directory, host, command, *lists, is_allowed=yes))
+    write_api(Options(description, directory, host, command, *lists, is_allowed=yes), _exit_with_error)
+
+
+def _exit_with_error(message: str) -> NoReturn:
+    typer.echo(f"error: {message}", err=True)
+    raise typer.Exit(EXIT_HARNESS)
 
 
 def _write_draft(texts: dict[Path, str], output: Path, summary: str, warnings: Sequence[str]) -> None:

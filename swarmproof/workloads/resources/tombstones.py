@@ -71,6 +71,13 @@ def state_digest(value: Any) -> str:
     return digest_of(token_of(value))
 
 
+def has_lasting_state(before: Any, after: Any, after_repetition: Any) -> bool:
+    """Return whether a DELETE has set a state that a second DELETE left alone, other than a time of modification."""
+    again = Change.between(after, after_repetition).states
+    states = Change.between(before, after).states
+    return any(path not in again and not _TIME.search(str(former)) for path, (former, _) in states.items())
+
+
 def common_marks(first: Change, second: Change, edited: Collection[str], alive: Any) -> Tombstone:
     """Compare the deletion of an object whose places `edited` were updated with that of one created afterwards.
 

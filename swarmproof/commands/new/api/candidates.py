@@ -67,10 +67,6 @@ class Candidate:
         return self.delete is not None
 
     @property
-    def may_go_with_parent(self) -> bool:
-        return self.parent is not None and not self.parent.only_parent
-
-    @property
     def names(self) -> list[str]:
         return PLACEHOLDER.findall(self.item)
 

@@ -5,10 +5,10 @@ import re
 import statistics
 import sys
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, NoReturn
 
 import typer
 
@@ -58,18 +58,29 @@ class Options:
     is_allowed: bool = False
 
 
-def write_api(options: Options) -> None:
-    """Errors: NewFilesError, PlanError. Files are written then only if they have unproved resources to correct."""
-    login = Login(options.headers)
+def _raise(message: str) -> NoReturn:
+    raise NewFilesError(message) from None
+
+
+def write_api(options: Options, fail: Callable[[str], NoReturn] = _raise) -> None:
+    """Errors: NewFilesError, PlanError. Files are written then only if they have unproved resources to correct.
+
+    `fail` gets the message of a NewFilesError before the leftovers are listed, so that they can end the output.
+    """
+    login, leftovers = Login(options.headers), list[str]()
     try:
-        _Command(options, login).run()
+        _Command(options, login, leftovers).run()
     except (NewFilesError, TargetError) as error:
-        raise NewFilesError("\n".join(map(login.shown, str(error).split("\n")))) from None
+        fail("\n".join(map(login.shown, str(error).split("\n"))))
+    finally:
+        for line in leftovers:
+            typer.echo(login.shown(line))
 
 
 class _Command:
-    def __init__(self, options: Options, login: Login) -> None:
+    def __init__(self, options: Options, login: Login, leftovers: list[str]) -> None:
         _check_folder(options.folder)
+        self._leftovers = leftovers
         self._options, self._login, self._parameters = options, login, _parameters(options.parameters)
         self._application = Application(options.source, options.host, options.command, options.folder)
         _check_for_secrets(
@@ -136,7 +147,8 @@ class _Command:
                         self._say(*output.proved_lines(found, is_brief=len(tried) > output.FEW))
                 failure = overlap_failure(discovery, session)
             finally:
-                self._say(*_clean_up(session, has_data_folder="{data}" in (self._options.command or "")))
+                self._leftovers += _clean_up(session, has_data_folder="{data}" in (self._options.command or ""))
+                _show_progress("")
         proved = discovery.proved
         refusals = [found.failure for found in discovery.results.values() if isinstance(found.failure, Refused)]
         if not proved and refusals and all(refusal.status in (401, 403) for refusal in refusals):
@@ -271,15 +283,19 @@ def _ask(origin: str) -> None:
 
 
 def _clean_up(session: OwnSession, *, has_data_folder: bool) -> Iterator[str]:
-    prefix = session.prefix
-    if paths := [prefix + path for path in session.clean_up()]:
-        fate = " (what is stored in {data} is discarded now)" if has_data_folder else ""
-        yield f"leftover  {plural(len(paths), 'object')} could not be deleted: {' '.join(paths)}{fate}"
+    prefix, leftovers = session.prefix, session.clean_up()
     for path in session.shared:
-        yield f"warning: several creates led to {prefix}{path}; if it existed before, they have overwritten it"
+        yield f"warning: {prefix}{path} already had an object, which a create may have overwritten"
     bodies = defaultdict(list)
     for sent in session.unidentified:
         bodies[f"{sent.method} {prefix}{sent.path}"].append(sent.body)
     for write, group in bodies.items():
         search = f"; search for {' '.join(sorted(texts))}" if (texts := texts_in(group)) else ""
         yield f"warning: {write} may have left {plural(len(group), 'object')} whose id is unknown{search}"
+    fate = " (what is stored in {data} is discarded now)" if has_data_folder else ""
+    for paths, why in (
+        (leftovers.undeleted, "could not be deleted"),
+        (leftovers.kept, "had to stay for another leftover"),
+    ):
+        if paths:
+            yield f"leftover  {plural(len(paths), 'object')} {why}: {' '.join(prefix + path for path in paths)}{fate}"

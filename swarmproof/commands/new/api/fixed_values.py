@@ -29,7 +29,7 @@ def check_fixed_values(
     if not fixed or not one.assigned or one.parent:  # the path has a new id, or a parent of ours
         return
     listing, may_have_pages = read_list()
-    rows = _rows(listing.document) if listing.ok else None
+    rows = listed_rows(listing)
     for path, value in fixed.items():
         name = path.rpartition(".")[2]
         shown = [found for row in rows or () if (found := set(_values_named(row, name)))]
@@ -47,7 +47,9 @@ def check_fixed_values(
         raise Unusable(f"a create could replace an existing object with the {path} {value!r}, and {why}")
 
 
-def _rows(document: Any) -> list[Any] | None:
+def listed_rows(listing: Exchange) -> list[Any] | None:
+    """Return None if the read of a collection has failed, or has not exactly one list."""
+    document = listing.document if listing.ok else None
     lists = [document] if isinstance(document, list) else [one for _, one in leaves(document) if isinstance(one, list)]
     return lists[0] if len(lists) == 1 else None
 

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.commands.new.api.candidates import Candidate
 from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.inventory import OwnObject
 from swarmproof.commands.new.api.operations import Declared
 from swarmproof.commands.new.api.recipe import Recipe
 from swarmproof.commands.new.api.refusals import is_name, noun, words
@@ -39,6 +40,7 @@ class Made(NamedTuple):
     values: dict[str, Any]
     create: Exchange
     read: Exchange
+    own: OwnObject
 
 
 def id_guesses(candidate: Candidate, create: Exchange, listed_row: Callable[[], Any]) -> Iterator[dict[str, str]]:

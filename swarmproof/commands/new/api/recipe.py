@@ -1,7 +1,7 @@
 """What is known about one resource: the arguments of its declaration, and what the application has shown."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from swarmproof.commands.new.api.bodies import Reference
@@ -53,10 +53,6 @@ class Recipe:
         """Return what the description suggests, before anything is learned."""
         delete, listing = (given.endpoint if given else None for given in (candidate.delete, candidate.listing))
         return cls(candidate, candidate.creates[0].endpoint, {}, ids, delete, listing)
-
-    def without_delete(self) -> "Recipe":
-        used = {*self.candidate.names, *(self.update.names if self.update else ())}
-        return replace(self, delete=None, ids={name: source for name, source in self.ids.items() if name in used})
 
     @property
     def routes(self) -> Routes:

@@ -13,8 +13,7 @@ import signal
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from enum import Enum, auto
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 from urllib.parse import urljoin, urlsplit
@@ -22,6 +21,7 @@ from urllib.parse import urljoin, urlsplit
 import requests
 import urllib3
 
+from swarmproof.commands.new.api.inventory import Inventory, Leftovers, Needs, OwnObject, State, kind_of
 from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.json_members import leaves
@@ -31,11 +31,10 @@ from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.ending import terminating_signals
 from swarmproof.workloads.resources.api import ABSENT, TIMEOUT_S, Api, Exchange
 from swarmproof.workloads.resources.documents import is_token, members, name_of, texts_in, texts_shown
-from swarmproof.workloads.resources.endpoint import Endpoint, Request, filled_path
+from swarmproof.workloads.resources.endpoint import Request
 from swarmproof.workloads.resources.own_objects import delete_current
 from swarmproof.workloads.resources.routes import Matcher, Routes
-from swarmproof.workloads.resources.templates import parts_of
-from swarmproof.workloads.resources.tombstones import Change, Tombstone
+from swarmproof.workloads.resources.tombstones import Change, Tombstone, has_lasting_state
 
 _MAX_RESPONSE_BYTES: Final = 8 << 20
 _CHUNK_BYTES: Final = 1 << 20
@@ -49,6 +48,8 @@ _MIN_SECRET_CHARS: Final = 4
 
 _MAY_HAVE_CREATED: Final = (0, 302, 303, 500, 502, 504)
 _GONE: Final = (404, 410)
+_NO_NEEDS: Final = Needs()
+EARLIER_REMAINS: Final = "an earlier test object may remain"
 _HEADER: Final = re.compile(r"([A-Za-z][A-Za-z0-9_-]{0,63}):[ \t]*([!-~][ -~]*)")
 _SCHEMES: Final = frozenset({"basic", "bearer", "token", "apikey"})
 
@@ -176,50 +177,17 @@ def needs_login(evidence: str, *, has_login: bool) -> NewFilesError:
     return NewFilesError(f"a login is needed; give its header, such as Authorization, with --header ({evidence})")
 
 
-class _State(Enum):
-    OURS = auto()
-    #: An update has hidden or moved it. Only another update, which undoes that, is sent.
-    HIDDEN = auto()
-    #: Its id may have been given away, so nothing is sent until a read shows it again.
-    DELETED = auto()
-    #: A DELETE has changed it. It counts as left behind unless a proof shows that deleted objects look like this.
-    CHANGED = auto()
-
-
-@dataclass(eq=False)
-class _Object:
-    """`item` is its resource's path, `tokens` are all that were sent to it, and `shown` is its latest read."""
-
-    item: str
-    created: Exchange
-    tokens: set[str]
-    path: str = ""
-    shown: Any = None
-    state: _State = _State.OURS
-
-    def values(self, routes: Routes) -> dict[str, Any]:
-        """Return its placeholders. A further id counts only if its read shows it."""
-        created, matcher = self.created, Matcher(routes)
-        ids = (routes.identify(created.sent, created.document, created.headers) or {}).items()
-        further = {name: value for name, value in ids if value in parts_of(self.shown)}
-        return (matcher.create(created.path) or {}) | further | matcher.placeholders(self.path)
-
-    def path_for(self, routes: Routes, edit: Endpoint) -> str:
-        values = self.values(routes)
-        return filled_path(edit.path, values) if values.keys() >= set(edit.names) else ""
-
-
 class OwnApi(Api):
     """The requests to one resource. `exchanges` keeps them as evidence."""
 
-    def __init__(self, session: "OwnSession", routes: Routes) -> None:
+    def __init__(self, session: "OwnSession", routes: Routes, needs: Needs) -> None:
         super().__init__(session, session.origin + session.prefix)
-        self._guard, self._routes = session, routes
+        self._guard, self._routes, self._needs = session, routes, needs
         self.exchanges: list[Exchange] = []
 
     def exchange(self, request: Request) -> Exchange:
         self.requests += 1
-        reply = self._guard.exchange(self._routes, request)
+        reply = self._guard.exchange(self._routes, request, self._needs)
         self.exchanges.append(reply)
         return reply
 
@@ -229,21 +197,23 @@ class OwnSession:
 
     def __init__(self, origin: str, login: Login) -> None:
         self.origin, self.prefix, self.may_write, self.requests = origin, "", False, 0
-        #: The writes that may have made or moved an object that was not found afterwards.
-        self.unidentified: list[Request] = []
-        #: The paths to which several creates led. Such an object may have existed before, and is never deleted.
+        #: The updates that have made an object, whose path is unknown.
+        self._creating_updates: list[Request] = []
+        #: The paths to which a create led although they had an object. That may be somebody's, and is never deleted.
         self.shared: list[str] = []
         #: The time that each response took, except those of siblings.
         self.times_s: list[float] = []
         #: By the path of a resource whose DELETE is proved.
         self.tombstones: dict[str, Tombstone] = {}
         self._http, self._login = _Http(login.headers), login
-        #: By path, oldest first, until a read shows that one is gone.
-        self._objects: dict[str, _Object] = {}
+        self._inventory = Inventory()
+        self._objects = self._inventory.objects
+        #: The next create may make a second object before any was deleted.
+        self._allows_second = False
         #: By the path of a resource, what is known last about its endpoints.
         self._routes: dict[str, Routes] = {}
         #: The object of the latest create or update, the tokens that no earlier write had, and its body.
-        self._latest: _Object | None = None
+        self._latest: OwnObject | None = None
         self._tokens: set[str] = set()
         self._body: Any = None
         self._earlier_tokens: set[str] = set()
@@ -251,15 +221,24 @@ class OwnSession:
         self._handlers: dict[signal.Signals, Any] = {}
         self._unanswered = 0
 
-    def api(self, routes: Routes) -> OwnApi:
+    @property
+    def unlocated(self) -> list[OwnObject]:
+        return list(self._inventory.unlocated)
+
+    @property
+    def unidentified(self) -> list[Request]:
+        """The writes that may have made an object that was not found afterwards."""
+        return [*(own.created.request for own in self._inventory.unlocated), *self._creating_updates]
+
+    def api(self, routes: Routes, needs: Needs = _NO_NEEDS) -> OwnApi:
         self._routes[routes.item] = routes
-        return OwnApi(self, routes)
+        return OwnApi(self, routes, needs)
 
     def read(self, request: Request) -> Exchange:
         """Send a GET that concerns no single object."""
         return self._send(request) if request.method == "GET" else _refused(request)
 
-    def exchange(self, routes: Routes, request: Request) -> Exchange:
+    def exchange(self, routes: Routes, request: Request, needs: Needs = _NO_NEEDS) -> Exchange:
         """A write that is not allowed gets the status 0. Errors: NewFilesError if the application is gone."""
         if request.method == "GET":
             reply = self._send(request)
@@ -269,8 +248,11 @@ class OwnSession:
         if not self.may_write:
             return _refused(request)
         if target := self._target(routes, request):
-            return self._delete(target, request) if request.method == "DELETE" else self._update(target, request)
-        return self._create(routes, request)
+            if request.method == "DELETE":
+                return self._delete(target, request)
+            target.needs |= needs.by_update
+            return self._update(target, request)
+        return self._create(routes, request, needs)
 
     def _send(self, request: Request) -> Exchange:
         if not request.path.startswith("/") or {".", ".."} & set(request.path.split("/")):
@@ -291,14 +273,14 @@ class OwnSession:
         # Before anything shortens the text, and with it a secret that the server repeats.
         return replace(exchange, text=self._login.hide(exchange.text))
 
-    def _target(self, routes: Routes, request: Request) -> _Object | None:
+    def _target(self, routes: Routes, request: Request) -> OwnObject | None:
         """Return the object of ours that an update or a DELETE would change."""
         edit = routes.delete if request.method == "DELETE" else routes.update
         if edit is None or edit.method != request.method or (edit is routes.delete and not routes.can_delete):
             return None
         for own in self._objects.values():
-            is_undo = own.state is _State.HIDDEN and own is self._latest and edit is routes.update
-            may_change = own.item == routes.item and (own.state is _State.OURS or is_undo)
+            is_undo = own.state is State.HIDDEN and own is self._latest and edit is routes.update
+            may_change = own.item == routes.item and (own.state is State.OURS or is_undo)
             if may_change and own.path_for(routes, edit) == request.path:
                 return own
         return None
@@ -311,22 +293,25 @@ class OwnSession:
         self._earlier_tokens |= self._tokens
         self._body = request.body
 
-    def _create(self, routes: Routes, request: Request) -> Exchange:
+    def _create(self, routes: Routes, request: Request, needs: Needs) -> Exchange:
         values = Matcher(routes).create(request.path) if request.method == routes.create.method else None
         if values is None or not (is_token(values[routes.chosen]) if routes.chosen else request.method == "POST"):
             return _refused(request)
         self.raise_interrupt()
+        if not (self._allows_second or self.may_create(routes)):
+            return Exchange(request, 0, f"not sent, because {EARLIER_REMAINS}")
         self._begin_write(request)
         self._latest, reply = None, self._send(request)
+        named = {*needs.by_create, *filter(None, [needs.parent])}
+        self._latest = OwnObject(routes.item, kind_of(routes), reply, set(self._tokens), needs.parent, named)
         if may_have_created(reply):
-            self._latest = _Object(routes.item, reply, set(self._tokens))
-            self.unidentified.append(request)
+            self._inventory.unlocated.append(self._latest)
         else:
             self._earlier_tokens -= self._tokens  # the same request may be repeated
         return reply
 
-    def _update(self, target: _Object, request: Request) -> Exchange:
-        if target.state is _State.OURS:
+    def _update(self, target: OwnObject, request: Request) -> Exchange:
+        if target.state is State.OURS:
             self.raise_interrupt()
         repeated = self._tokens if target is self._latest else set()
         self._begin_write(request)
@@ -334,13 +319,13 @@ class OwnSession:
         target.tokens |= self._tokens
         reply = self._send(request)
         if reply.status == 201 and request.method == "PUT" and request.path != target.path:
-            self.unidentified.append(request)
+            self._creating_updates.append(request)
         return reply
 
-    def _delete(self, target: _Object, request: Request) -> Exchange:
-        self._latest, reply = None, self._send(request)
+    def _delete(self, target: OwnObject, request: Request) -> Exchange:
+        self._latest, reply, target.should_be_gone = None, self._send(request), True
         if reply.ok or reply.status in _GONE:
-            target.state = _State.DELETED
+            target.state = State.DELETED
         return reply
 
     def _after_read(self, routes: Routes, read: Exchange) -> None:
@@ -354,36 +339,39 @@ class OwnSession:
             return
         elif texts_in([value for _, value in shown if isinstance(value, str)]) & known.tokens:
             known.state = self._state_shown(known, document)
-            if known.state is _State.OURS:
+            if known.state is State.OURS:
                 known.shown = document
-            elif known.state is _State.DELETED:
-                del self._objects[read.path]
-        elif known.state in (_State.DELETED, _State.CHANGED):
+            elif known.state is State.DELETED:
+                self._strike_off(known)
+        elif known.state in (State.DELETED, State.CHANGED):
             if read.ok or read.status in ABSENT:
-                known.state = _State.DELETED
-                del self._objects[read.path]
+                self._strike_off(known)
         elif read.status in _GONE:
-            known.state = _State.HIDDEN if known is latest or known.state is _State.HIDDEN else _State.DELETED
+            known.state = State.HIDDEN if known is latest or known.state is State.HIDDEN else State.DELETED
 
-    def _state_shown(self, own: _Object, document: Any) -> _State:
+    def _strike_off(self, own: OwnObject) -> None:
+        own.state = State.DELETED
+        del self._objects[own.path]
+        if own.should_be_gone:
+            self._inventory.deletable.add(own.kind)
+
+    def _state_shown(self, own: OwnObject, document: Any) -> State:
         """Return the state of an object whose read still has our text."""
-        if own.state not in (_State.DELETED, _State.CHANGED):
-            return _State.OURS
+        if own.state not in (State.DELETED, State.CHANGED):
+            return State.OURS
         if own.item in self.tombstones:
-            return _State.DELETED if self.tombstones[own.item].matches(document) else _State.OURS
+            return State.DELETED if self.tombstones[own.item].matches(document) else State.OURS
         change = Change.between(own.shown, document)
-        return _State.DELETED if change.flags else _State.CHANGED if change.states else _State.OURS
+        return State.DELETED if change.flags else State.CHANGED if change.states else State.OURS
 
-    def _place(self, own: _Object, read: Exchange) -> None:
+    def _place(self, own: OwnObject, read: Exchange) -> None:
         """A read has found a new object, or one that has moved."""
-        if (other := self._objects.pop(read.path, None)) and other.state is _State.OURS:
+        self.set_unlocated(own, is_unlocated=False)
+        if (other := self._objects.pop(read.path, None)) and other.state is State.OURS:
             self.shared.append(read.path)
             return
-        if own.path:
-            self._objects.pop(own.path, None)
-        else:
-            self.unidentified.remove(own.created.request)
-        own.path, own.shown, own.state = read.path, read.document, _State.OURS
+        self._objects.pop(own.path, None)
+        own.path, own.shown, own.state = read.path, read.document, State.OURS
         self._objects[read.path] = own
 
     def sibling(self) -> "OwnSession":
@@ -395,32 +383,109 @@ class OwnSession:
     def adopt(self, other: "OwnSession") -> None:
         """Take over what a sibling has to delete or to report."""
         self.requests += other.requests
-        self.unidentified += other.unidentified
+        self._inventory.unlocated += other.unlocated
+        self._creating_updates += other._creating_updates
         for path, own in other._objects.items():
             if path not in self.shared and not self.is_ours(path):
                 self._objects[path] = own
 
     def is_ours(self, path: str) -> bool:
-        return path in self._objects and self._objects[path].state is _State.OURS
+        return path in self._objects and self._objects[path].state is State.OURS
+
+    @property
+    def latest(self) -> OwnObject:
+        """The object of the write just before. After a refused create, it most likely does not exist."""
+        assert self._latest is not None
+        return self._latest
 
     def is_latest(self, path: str) -> bool:
         """Return whether this is the object of the latest create."""
         return self.is_ours(path) and self._objects[path] is self._latest
 
-    def clean_up(self) -> list[str]:
-        """Delete our objects, children first. Return the paths of those that remain."""
-        self._latest, objects = None, [(own, self._routes[own.item]) for own in self._objects.values()]
-        for own, routes in reversed(objects):
-            if self._unanswered <= _MAX_UNANSWERED:
-                delete = routes.delete.request({}, path=own.path_for(routes, routes.delete) or "/")
-                delete_current(partial(self.exchange, routes), delete, routes.get(own.path))
-        # One that cannot be deleted may have gone with its parent, and a DELETE may succeed without effect.
-        for own, routes in objects:
-            if self._unanswered <= _MAX_UNANSWERED:
-                self.exchange(routes, routes.get(own.path))
-        gone = tuple(f"{own.path.rstrip('/')}/" for own, _ in objects if own.state is _State.DELETED)
-        hidden = [own.path for own, _ in objects if own.state is _State.HIDDEN and not own.path.startswith(gone)]
-        return [path for path, own in self._objects.items() if own.state in (_State.OURS, _State.CHANGED)] + hidden
+    def set_unlocated(self, own: OwnObject, *, is_unlocated: bool) -> None:
+        """Correct what the status of its create has suggested."""
+        others = [other for other in self._inventory.unlocated if other is not own]
+        self._inventory.unlocated = others + [own] * is_unlocated
+
+    def disown(self, own: OwnObject) -> None:
+        """Send nothing more to an object that existed before its create."""
+        del self._objects[own.path]
+        self.shared.append(own.path)
+
+    def may_create(self, routes: Routes) -> bool:
+        kind = kind_of(routes)
+        for own in list(self._objects.values()):
+            if own.kind == kind and own.state is State.DELETED:  # a DELETE may succeed without effect
+                self._read_again(own)
+        return self._inventory.may_create(kind)
+
+    @contextlib.contextmanager
+    def allowing_second(self) -> Iterator[None]:
+        """For the one create that shows whether the first has made a new object."""
+        self._allows_second = True
+        try:
+            yield
+        finally:
+            self._allows_second = False
+
+    def shows_deletion(self, own: OwnObject, read: Exchange) -> bool:
+        """Return whether the read after a DELETE shows its effect. If the object has only changed, delete it again.
+
+        A state such as "trash" then stays as it is, whereas a version moves on.
+        """
+        if own.state is State.CHANGED:
+            routes = self._routes[own.item]
+            self._send(routes.delete.request({}, path=own.path_for(routes, routes.delete) or "/"))
+            later = self._read_again(own)
+            if later.ok and has_lasting_state(own.shown, read.document, later.document):
+                self._inventory.deletable.add(own.kind)
+        return own.state is not State.OURS and own.kind in self._inventory.deletable
+
+    def must_stay(self, own: OwnObject) -> bool:
+        return any(other.is_stuck for other in self._inventory.with_dependents(own))
+
+    def remove(self, own: OwnObject) -> None:
+        """Delete an object, after all that refer to it."""
+        self._remove(self._inventory.with_dependents(own))
+
+    def clean_up(self) -> Leftovers:
+        """Delete all objects that no leftover needs."""
+        self._remove(list(self._objects.values()))
+        deletable = {item for item, routes in self._routes.items() if routes.can_delete}
+        return self._inventory.leftovers(deletable_items=deletable)
+
+    def _remove(self, objects: Sequence[OwnObject]) -> None:
+        self._latest, pending = None, [own for own in reversed(objects) if own.path]
+        for own in pending:
+            if own.state is not State.OURS:
+                self._read_again(own)
+        pending = [own for own in pending if self._routes[own.item].can_delete]
+        while self._unanswered <= _MAX_UNANSWERED and (free := next(filter(self._is_free, pending), None)):
+            pending.remove(free)
+            routes, (_, *contents) = self._routes[free.item], self._inventory.contents(free)
+            delete = routes.delete.request({}, path=free.path_for(routes, routes.delete) or "/")
+            delete_current(partial(self.exchange, routes), delete, routes.get(free.path))
+            self._read_again(free)
+            for inner in contents if free.state is not State.OURS else ():
+                self._check_gone_with_ancestor(inner)
+
+    def _check_gone_with_ancestor(self, own: OwnObject) -> None:
+        own.state, own.should_be_gone = State.DELETED, True
+        if not own.path:
+            self.set_unlocated(own, is_unlocated=False)
+        elif not (read := self._read_again(own)).ok and read.status not in ABSENT:
+            own.state = State.OURS
+        elif own.state is State.DELETED and not self._routes[own.item].can_delete:
+            self._inventory.cascading.add(own.kind)
+
+    def _is_free(self, own: OwnObject) -> bool:
+        return self._objects.get(own.path) is own and own.state is State.OURS and not self._inventory.is_needed(own)
+
+    def _read_again(self, own: OwnObject) -> Exchange:
+        routes = self._routes[own.item]
+        if self._unanswered > _MAX_UNANSWERED:
+            return Exchange(routes.get(own.path), 0, "not sent, because the application does not answer")
+        return self.exchange(routes, routes.get(own.path))
 
     @contextlib.contextmanager
     def interrupts_between_objects(self) -> Iterator[None]:

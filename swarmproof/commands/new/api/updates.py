@@ -97,9 +97,12 @@ class Updates:
                 return self._with_fields(replace(self._recipe, update=endpoint), update)
         return self._recipe
 
-    def learn(self, made: Made) -> Found:
-        """Return the resource with the proof of exactly the fields that the load will send."""
-        self._affordable = affordable_fields(duration_s(made.create), duration_s(made.read))
+    def learn(self, made: Made, *, can_vet: bool) -> Found:
+        """Return the resource with the proof of exactly the fields that the load will send.
+
+        `can_vet`: further objects may be created, which a field with given values needs.
+        """
+        self._affordable = affordable_fields(duration_s(made.create), duration_s(made.read)) if can_vet else 0
         if (trial := self._best_trial(made)) is None:
             unchecked = self._unchecked(self._editable, "its update cannot be sent")
             unchecked.update(self.described().unchecked)

@@ -118,7 +118,7 @@ def test_an_object_that_every_create_returns_is_not_deleted(app, tmp_path, capsy
     with pytest.raises(NewFilesError):
         new_api(app, tmp_path)
     assert {method for method, *_ in app.writes} == {"POST"}
-    assert f"several creates led to {PREFIX}/folders/1/" in capsys.readouterr().out
+    assert f"{PREFIX}/folders/1/ already had an object" in capsys.readouterr().out
 
 
 def test_a_resource_whose_deletions_do_nothing_is_not_proved(app, tmp_path, capsys) -> None:
