@@ -4,12 +4,14 @@ import functools
 from collections.abc import Callable
 from typing import Any, Final
 
+from gevent import getcurrent
 from locust import TaskSet
 
 from swarmproof.load.locust_adapter.users import wrap_script_method
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
+from swarmproof.records.tracking.user_life import life_of
 
 #: A login comes first; an `on_start` with more requests is filling the server with data.
 _MAX_KEPT: Final = 16
@@ -18,7 +20,7 @@ _MAX_KEPT: Final = 16
 class StartRequests:
     """The requests of one user's `on_start`, each as its name and a hash of its content."""
 
-    __slots__ = ("_sent", "_user_class", "is_collecting", "missing", "were_missed")
+    __slots__ = ("_sent", "_user_class", "is_collecting", "missing")
 
     def __init__(self, user_class: str) -> None:
         self._user_class = user_class
@@ -26,8 +28,6 @@ class StartRequests:
         #: Those that the current connection has not carried.
         self.missing: list[tuple[str, int]] = []
         self.is_collecting = False
-        #: Whether the script has ever relied on a connection that lacked them.
-        self.were_missed = False
 
     @property
     def may_prepare(self) -> bool:
@@ -54,7 +54,8 @@ class StartRequests:
     def note_use(self) -> None:
         """The script relies on the connection now."""
         if self.missing:
-            self.were_missed = True
+            if life := life_of(getcurrent()):
+                life.has_missed_start_requests = True
             names = ", ".join(dict.fromkeys(name for name, _ in self.missing))
             text = (
                 f"{self._user_class} reconnected without repeating the requests of on_start ({names}); "
@@ -76,10 +77,10 @@ def watch_task_sets(owner: type) -> None:
 def _watched(on_start: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(on_start)
     def watched(task_set: Any, *arguments: Any, **named: Any) -> Any:
-        connector = getattr(getattr(task_set.user, "client", None), "connector", None)
-        if not hasattr(connector, "starting"):  # another kind of user shares the task set
+        client = vars(task_set.user).get("client")
+        if not hasattr(type(client), "set_up"):  # another kind of user shares the task set
             return on_start(task_set, *arguments, **named)
-        with connector.starting():  # type: ignore[union-attr]
+        with client.connector.starting():
             return on_start(task_set, *arguments, **named)
 
     return watched

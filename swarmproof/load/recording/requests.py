@@ -34,6 +34,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     observe_unfinished_body,
 )
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
+from swarmproof.load.locust_adapter.runtime.internal_errors import internal_errors
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
@@ -326,6 +327,22 @@ class Recording:
 
         `caller`: who asked the circuit breaker, if not the current greenlet.
         """
+        try:
+            self._count_failure(name, intended_ns, call_ns, return_ns, failure, unknown, caller)
+        except Exception as error:
+            internal_errors.add_if_from_observer(error)
+            raise
+
+    def _count_failure(  # noqa: PLR0917
+        self,
+        name: str,
+        intended_ns: int,
+        call_ns: int,
+        return_ns: int,
+        failure: RequestFailure,
+        unknown: bool,
+        caller: object,
+    ) -> None:
         if isinstance(failure, UserCodeRaised):
             self._tell_user_error(failure)
             if self.breaker is not None:
@@ -388,6 +405,7 @@ class Recording:
 
         `call_ns`: when it was sent first, if `call` does not know.
         """
+        internal_errors.add_if_from_observer(error)
         call_ns = call_ns or call.call_ns
         if isinstance(error, Timeout) and not is_answered:
             self.failed(name, intended_ns, call_ns, end_wait(), ScriptTimeout())

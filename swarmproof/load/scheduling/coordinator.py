@@ -11,6 +11,7 @@ from locust.runners import STATE_MISSING, STATE_RUNNING, MasterRunner
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
 from swarmproof.load.scheduling.messages import Status
@@ -93,6 +94,7 @@ class Coordinator:
             for name, group in self.groups.items()
         }
 
+    @guarded
     def _run(self) -> None:
         self._wait_until_ready()
         self.origin_ns = monotonic_ns() + (0 if self._is_alone and not self._has_common_rate else START_LEAD_NS)

@@ -11,6 +11,7 @@ from gevent.event import Event
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.gate import ClassTally, Gate
 from swarmproof.load.scheduling.messages import Order, Status
@@ -185,6 +186,7 @@ class Executor:
 
     # The life of the group.
 
+    @guarded
     def _run(self) -> None:
         self._sleep_until(self.start_ns)
         self._is_open.set()

@@ -12,6 +12,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import SHARED, Order, Status
@@ -109,6 +110,7 @@ class ClosedLoop(Executor):
 
     # Users.
 
+    @guarded
     def _follow_stages(self, origin_ns: int) -> None:
         assert self.pool is not None
         for at_s, level in self.group.user_steps():

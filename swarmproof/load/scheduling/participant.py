@@ -10,6 +10,7 @@ from gevent.event import Event
 from gevent.pool import Group
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.scheduling.executor import Executor, wait_until
 from swarmproof.load.scheduling.loops import ClosedLoop
 from swarmproof.load.scheduling.messages import Order
@@ -72,6 +73,7 @@ class Participant:
         self._changed.add(name)
         self._has_news.set()
 
+    @guarded
     def _run(self) -> None:
         # By then the listeners of `test_start` have returned, and Locust has given the classes their host.
         wait_until(lambda: self._runner.state in (STATE_SPAWNING, STATE_RUNNING))
@@ -84,6 +86,7 @@ class Participant:
                     self._notify(name)
             gevent.sleep(_TICK_S)
 
+    @guarded
     def _send_news(self) -> None:
         while self._has_news.wait():
             self._has_news.clear()

@@ -57,6 +57,8 @@ class UserLife:
     service: UserService
     tasks: int = 0
     has_start_request: bool = False
+    #: Whether it has relied on a connection that lacked the requests of `on_start`.
+    has_missed_start_requests: bool = False
     #: Its last failure. After the first task has begun, a successful request clears it.
     failure: Failure | None = None
     #: The name of its last failed request, and the value of `tasks` then.

@@ -16,6 +16,7 @@ from locust.runners import STATE_SPAWNING
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run_directory import RunDirectory
 
@@ -67,16 +68,19 @@ class PlannedTimes:
     def cancel(self) -> None:
         self._timers.kill(block=False)
 
+    @guarded
     def _warm_up(self, until_s: float) -> None:
         _sleep_until(until_s)
         while self._environment.reset_stats and self._environment.runner.state == STATE_SPAWNING:
             gevent.sleep(_LOOK_EVERY_S)
         self._end_warm_up()
 
+    @guarded
     def _follow_scheduler(self) -> None:
         if self._scheduler.wait():
             self._end_load()
 
+    @guarded
     def _follow_supervisor(self, run: RunDirectory) -> None:
         request = end_load_file(run)
         while not request.exists():

@@ -36,6 +36,7 @@ from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connec
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import Delta, LatencyLog
@@ -129,6 +130,7 @@ class RunExtension:
     # Locust's events.
 
     def _before_test_start(self, **_: Any) -> None:
+        internal_errors.begin_test()
         listener_errors.write_to(None)
         if not recorder.is_holding:  # or else it holds the ledger blocks of this test's setups
             recorder.hold_events()
@@ -256,9 +258,10 @@ class RunExtension:
         while True:
             due += FLUSH_EVERY_S
             gevent.sleep(max(0.0, due - time.monotonic()))
-            background_errors.count_abandoned()
-            in_turns(self._tick())
+            attempt(background_errors.count_abandoned, None)
+            attempt(lambda: in_turns(self._tick()), None)
 
+    @guarded
     def _inspect_forever(self) -> None:
         while True:
             gevent.sleep(FLUSH_EVERY_S)

@@ -34,6 +34,7 @@ class LoadEnd:
     #: By the Stop button of the web UI.
     is_by_hand: bool = False
     has_setup_timed_out: bool = False
+    has_internal_error: bool = False
     #: All workers had left or were leaving, and nothing else had stopped the test.
     is_without_workers: bool = False
     #: Early, and without any of the other causes.
@@ -63,7 +64,7 @@ class LoadEnd:
         elapsed_s, run_time_s = (self.stopping_ns - start_ns) / 1e9, getattr(options, "run_time", None) or 0
         is_complete = self.is_planned or gevent.getcurrent() is self.environment.runner.shape_greenlet
         is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_complete)
-        has_cause = is_quitting or self.aborted or self.unreachable or self.is_by_hand
+        has_cause = is_quitting or self.aborted or self.unreachable or self.is_by_hand or self.has_internal_error
         self.is_without_workers = not (has_workers or has_cause)
         self.is_by_script = is_early and not (has_cause or self.is_without_workers)
         if is_early and is_quitting and run and not is_planned(options):

@@ -31,6 +31,7 @@ from swarmproof.load.fleet.monitoring.metrics import MetricsServer
 from swarmproof.load.fleet.monitoring.metrics import serve as serve_metrics
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.conclusion import Conclusion
+from swarmproof.load.fleet.processes.error_reports import ErrorReports
 from swarmproof.load.fleet.processes.run_records import RunRecords
 from swarmproof.load.fleet.processes.shutdown import Shutdown
 from swarmproof.load.fleet.processes.statistics_reset import StatisticsReset
@@ -75,6 +76,7 @@ class Commander(RunExtension):
         self._home = RunHome(environment.parsed_options)
         self._watch = Watch({})
         self._conclusion = Conclusion(environment)
+        self._errors = ErrorReports(environment, self._end_after_error)
         self._shutdown = Shutdown(environment, self._records, self._conclusion)
         if self.is_master:
             environment.runner.register_message(HELLO, self._on_hello)
@@ -199,6 +201,7 @@ class Commander(RunExtension):
         if self.environment.web_ui:
             self._conclusion.wait()  # new writes must not meet the final reads of the previous test
             self._records.clear()
+            self._errors.expect_test()
             self._recorded_run = None
             self.is_pending, self.is_recording, self._problem = True, False, ""
             self._conclusion.expect()
@@ -223,6 +226,7 @@ class Commander(RunExtension):
         self._problem, self.is_pending = "", False
         if run is None:
             return False
+        self._errors.write_to(run)
         self._conclusion.prepare_final_reads(run)
         self._publish_settings(run)
         self.limits = thresholds.given(options)
@@ -344,6 +348,12 @@ class Commander(RunExtension):
         if not self.timer.has_expired:
             self._records.ending.is_planned = True
             gevent.spawn(end_test, self.environment, lambda: bool(self._records.ending.stopping_ns))
+
+    def _end_after_error(self) -> None:
+        if not ((ending := self._records.ending).stopping_ns or ending.has_internal_error or self._shutdown.has_begun):
+            ending.has_internal_error = True
+            logger.error("ending the load because of an internal error")
+            self._end_early()
 
     def _interrupt(self) -> None:
         if not (ending := self._records.ending).stopping_ns:

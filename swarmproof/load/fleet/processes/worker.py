@@ -22,6 +22,7 @@ from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY,
 from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
 from swarmproof.load.fleet.load_control.planned_times import WARM
 from swarmproof.load.fleet.processes.base import RunExtension
+from swarmproof.load.fleet.processes.error_reports import send_to_master
 from swarmproof.load.fleet.recording.generator_health import ProcessHealth
 from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.fleet.startup.launch import is_planned
@@ -62,6 +63,7 @@ class Worker(RunExtension):
         super().listen()
         self.environment.events.report_to_master.add_listener(self._on_report_to_master)
         self.environment.events.quitting.add_listener(self._on_quitting)
+        send_to_master(self.environment)
         before_first_users(self.environment.runner, self._announce_users)
 
     def _announce_users(self) -> None:

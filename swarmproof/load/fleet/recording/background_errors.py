@@ -23,11 +23,11 @@ from swarmproof.load.fleet.recording.listener_errors import listener_errors
 from swarmproof.load.fleet.recording.raised_calls import unreported_failure
 from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.recording.script_exceptions import (
+    ScriptException,
     is_ours,
     is_users,
     is_users_file,
     lacked_setup,
-    observe_internal_error,
     place_of,
     second_of_loss,
 )
@@ -38,9 +38,11 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_asyncio,
     watch_futures,
     watch_greenlets,
+    watch_pools,
     watch_threads,
 )
-from swarmproof.records.measurements.evidence import Evidence, Place
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors
+from swarmproof.records.measurements.evidence import Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
 _MAX_PENDING: Final = 2_000
@@ -67,7 +69,7 @@ class _Failure:
 
     @property
     def is_handled(self) -> bool:
-        if self.error.__traceback__ is not self.tb or getattr(self.error, "is_seen", False):
+        if self.error.__traceback__ is not self.tb or "is_seen" in vars(self.error):
             return True
         # asyncio notes whether a task's exception was fetched, and reports it itself when the task is collected.
         return self.is_task and not getattr(self.holder(), "_log_traceback", False)
@@ -98,8 +100,10 @@ class BackgroundErrors:
                 self.add, lambda tb: _has_frame(tb, is_users) or _has_frame(tb, is_ours), repeated_tracebacks.is_shown
             )
             watch_futures(self.add, _note_fetched)
+            watch_pools(self.add)
             watch_asyncio(self.add)
 
+    @guarded
     def add(self, error: BaseException | None, holder: Any = None) -> None:
         """Note an exception that has ended something. Without `holder`, it cannot be fetched."""
         if not isinstance(error, Exception | gevent.Timeout) or isinstance(error, ENDINGS):
@@ -109,13 +113,13 @@ class BackgroundErrors:
         except TypeError:  # None; or a job of gevent's thread pool, whose result is not at hand
             held = functools.partial(_constant, None if holder is None else True)
         failure = _Failure(error, error.__traceback__, held, time.monotonic())
-        try:
-            failure.loss_s, failure.is_task = second_of_loss(), hasattr(holder, "_log_traceback")
-            failure.is_spawned_by_script, failure.lacks_setup = _by_script(holder), lacked_setup()
-        finally:  # an error in inspecting the script's objects must not hide a failed assert
-            self._pending.append(failure)
-            if len(self._pending) > _MAX_PENDING:
-                self._hub.loop.run_callback_threadsafe(self._trim)
+        self._pending.append(failure)
+        if len(self._pending) > _MAX_PENDING:
+            self._hub.loop.run_callback_threadsafe(self._trim)
+        if internal_errors.add_if_from_observer(error):
+            vars(error)["is_seen"] = True
+        failure.loss_s, failure.is_task = second_of_loss(), hasattr(holder, "_log_traceback")
+        failure.is_spawned_by_script, failure.lacks_setup = _by_script(holder), lacked_setup()
 
     def count_abandoned(self) -> None:
         """Count the exceptions that nobody can fetch any more. Call it once a second."""
@@ -189,11 +193,18 @@ def _by_script(greenlet: Any) -> bool:
 
 
 def _count(failure: _Failure) -> None:
+    vars(failure.error)["is_seen"] = True
+    raised = ScriptException.of(failure.error)
+    if attempt(lambda: _classify(raised, failure), True):
+        listener_errors.record(raised.add_to)
+
+
+def _classify(raised: ScriptException, failure: _Failure) -> bool:
+    """Fill in `raised`, and return whether the exception counts as one of the script."""
     error, tb = failure.error, failure.tb
-    vars(error)["is_seen"] = True
     while tb is not None and tb.tb_next is not None and _package(tb.tb_frame) in _RUNNERS:
         if tb.tb_frame.f_globals.get("__name__") in _SERVERS:
-            return
+            return False
         tb = tb.tb_next
     is_scripts = any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
     is_internal = tb is not None and (is_ours(tb.tb_frame) or is_locusts(tb.tb_frame))
@@ -204,23 +215,21 @@ def _count(failure: _Failure) -> None:
             loss_s = int(failure.at_s)
     if record_unreported(error):  # it left the `with` block of a failed request
         loss_s = int(failure.at_s)
-    how = None
+    raised.place, raised.loss_s = place, loss_s
     if is_scripts or failure.is_spawned_by_script:
-        how = unreported_failure(error, follows_failure=loss_s is not None)
-
-    def note(evidence: Evidence) -> None:
-        if is_internal and not (is_scripts or failure.is_spawned_by_script):
-            observe_internal_error(evidence, error, tb)
-        else:
-            evidence.add_raised(place, str(error), loss_s, call=(how, int(failure.at_s)) if how else None)
-
-    listener_errors.record(note)
+        if how := unreported_failure(error, follows_failure=loss_s is not None):
+            raised.call = how, int(failure.at_s)
+    elif is_internal:
+        internal_errors.add(error)
+        return False
+    return True
 
 
 def _has_frame(tb: TracebackType | None, matches: Callable[[FrameType], bool]) -> bool:
     return any(matches(frame) for frame, _ in traceback.walk_tb(tb))
 
 
+@guarded
 def _note_fetched(error: BaseException, caller: FrameType) -> None:
     if _package(caller) not in _RUNNERS and not is_ours(caller):
         vars(error)["is_seen"] = True

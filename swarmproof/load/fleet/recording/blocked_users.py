@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import gevent
 
+from swarmproof.load.fleet.recording import script_objects
 from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
@@ -115,7 +116,7 @@ class BlockedUsers:
                 user, running = slot.visitor, slot.visitor.greenlet
         wait, running.blocked_task = self._waits.pop(greenlet, None), None
         # Our own clients fire no event for a success; their pace knows when the last request ended.
-        ready_ns = 0 if slot and running is greenlet else getattr(getattr(user, "pace", None), "ready_ns", 0)
+        ready_ns = 0 if slot and running is greenlet else script_objects.ready_ns(user)
         reported_ns = max(getattr(greenlet, "reported_ns", 0), ready_ns)
         is_waiting = state_of(user) == WAITING
         # Only with those, with Locust's HTTP clients and between visits is it known that nothing was sent.

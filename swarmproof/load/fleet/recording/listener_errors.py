@@ -10,6 +10,7 @@ from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.recording.script_exceptions import is_ours, on_user_error, place_of
 from swarmproof.load.locust_adapter.frames import is_locusts
 from swarmproof.load.locust_adapter.listeners import ENDINGS, report_listener_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors, message_of
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.recorder import recorder
 
@@ -26,20 +27,25 @@ class ListenerErrors:
         self._write = write
         self._flush()
 
+    @guarded
     def add(self, error: BaseException) -> None:
-        """Record an exception that Locust caught in a listener of the locustfile.
+        """Record an exception that Locust caught in a listener.
 
-        Exceptions in swarmproof's or Locust's listeners are skipped: they remain harness errors.
+        Those of Locust's listeners are left to its exit code. They come from events with wrong arguments.
         """
+        if internal_errors.add_if_from_observer(error):
+            return
         called = error.__traceback__.tb_next if error.__traceback__ else None
         if called is not None:  # None: the listener does not accept the event's arguments
             frame = called.tb_frame
+            if is_ours(frame):
+                internal_errors.add(error)
             if is_ours(frame) or is_locusts(frame):
                 return
         if recorder.run and isinstance(error, Exception) and not isinstance(error, ENDINGS):
             on_user_error(exception=error, tb=called)
         else:
-            self.record(lambda evidence: evidence.add_raised(place_of(error, called), str(error), None))
+            self.record(lambda evidence: evidence.add_raised(place_of(error, called), message_of(error), None))
 
     def record(self, note: Callable[[Evidence], None]) -> None:
         """Call `note` with the evidence of this process, whether or not it has a recorder running."""

@@ -27,9 +27,11 @@ from swarmproof.load.fleet.recording.exchanges import QuotedCredentials
 from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.name_limit import renamed_error
 from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
+from swarmproof.load.fleet.recording.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.examples.folding import FailureTexts
@@ -94,7 +96,7 @@ class OthersRequests:
         if exception:
             mark_failure_reported(exception)
             failure_examples.add(request_type, name, exception, response, response_time)
-        if (exception or not isinstance(start_time, Recorded)) and not hasattr(response, "status_code"):
+        if (exception or not isinstance(start_time, Recorded)) and attribute_of(response, "status_code") is None:
             _keep_reply(request_type, name, response_time, response, exception)
         if isinstance(start_time, Recorded):
             return
@@ -154,7 +156,7 @@ def _note_cause(operation: str, exception: Any, response: Any) -> None:
     if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
         recorder.evidence.refused[shortage] += 1
     if not isinstance(exception, _BROKE_OFF):
-        recorder.evidence.note_failed_status(operation, getattr(response, "status_code", None))
+        recorder.evidence.note_failed_status(operation, attribute_of(response, "status_code"))
 
 
 class LoggedRequests:
@@ -180,12 +182,14 @@ class LoggedRequests:
         row_method, row_name = recorder.names.row(method, name)
         self._log_request(row_method, row_name, shown_ms, content_length)
         if not caller:
-            self._schedule()
-            took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
-            late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
-            self._requests.append(
-                (recorder.names.operation(method, name), took_ns, now_ns, late_ns, life_of(getcurrent()))
-            )
+            self._add_request(method, name, response_time)
+
+    @guarded
+    def _add_request(self, method: Any, name: Any, response_time: Any) -> None:
+        self._schedule()
+        took_ns, now_ns = _ns(response_time, NS_PER_MS), time.monotonic_ns()
+        late_ns = take_lateness_ns(getcurrent(), took_ns, now_ns)
+        self._requests.append((recorder.names.operation(method, name), took_ns, now_ns, late_ns, life_of(getcurrent())))
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
         method, row_name = recorder.names.row(method, name)
@@ -199,13 +203,17 @@ class LoggedRequests:
         if caller in {"", "fail_afterwards"}:  # these fire no event
             failure_examples.add(method, name, error)
         if not caller:
-            self._schedule()
-            self._errors[f"{method} {row_name}", life_of(getcurrent())] += 1
-            mark_failure_reported(error)
-            fail_task()
-            note_failure(getcurrent(), time.monotonic_ns())
-            if life := life_of(getcurrent()):  # the user may stop before the calls are paired
-                life.note_failed_request(f"{method} {row_name}")
+            self._add_error(f"{method} {row_name}", error)
+
+    @guarded
+    def _add_error(self, operation: str, error: Any) -> None:
+        self._schedule()
+        self._errors[operation, life_of(getcurrent())] += 1
+        mark_failure_reported(error)
+        fail_task()
+        note_failure(getcurrent(), time.monotonic_ns())
+        if life := life_of(getcurrent()):  # the user may stop before the calls are paired
+            life.note_failed_request(operation)
 
     def _fold_newest(self, rows: dict[str, Any]) -> None:
         """Hide credentials in the newest row of failures, and merge it with one that differs only in ids."""

@@ -13,6 +13,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.recording.script_exceptions import place_of
 from swarmproof.load.fleet.startup.script_output import SCRIPT_HANDLER
 from swarmproof.load.locust_adapter.runtime.exceptions import filter_greenlet_tracebacks
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
@@ -34,7 +35,7 @@ class RepeatedTracebacks:
         self._is_planned, self._is_worker = is_planned(environment.parsed_options), is_worker
         for handler in logging.root.handlers:
             if handler.name == (SCRIPT_HANDLER if self._is_planned else "console"):
-                handler.addFilter(self._passes)
+                handler.addFilter(lambda record: attempt(lambda: self._passes(record), True))
         filter_greenlet_tracebacks(self.is_shown)
         environment.events.test_stop.add_listener(self._print_counts)
 

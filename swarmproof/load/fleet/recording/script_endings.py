@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from swarmproof.load.fleet.recording.script_source import is_script_file
 from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.recorder import recorder
@@ -22,6 +23,7 @@ def is_error(handled: BaseException | None) -> bool:
     return isinstance(handled, Exception) and not isinstance(handled, (*_EXHAUSTED, *ENDINGS))
 
 
+@guarded
 def note_quit(handled: BaseException | None) -> None:
     """The script asks to end the load, while it handles this exception."""
     if _is_loading():
@@ -42,6 +44,7 @@ def watch_logged_errors() -> None:
     observe_log_records(_note_logged_error)
 
 
+@guarded
 def _note_logged_error(record: logging.LogRecord) -> None:
     if record.levelno >= logging.ERROR and _is_loading() and is_script_file(record.pathname):
         message = record.levelname

@@ -8,6 +8,7 @@ import sysconfig
 import time
 import traceback
 from collections.abc import Callable
+from dataclasses import dataclass
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from types import FrameType, TracebackType
@@ -20,14 +21,15 @@ from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.recording.failure_examples import failure_examples
 from swarmproof.load.fleet.recording.raised_calls import unreported_failure
+from swarmproof.load.fleet.recording.script_objects import attribute_of, ready_ns
 from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors, message_of
 from swarmproof.load.locust_adapter.users import wrap_script_method
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
-from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
-from swarmproof.records.tracking.lineage import last_failure_ns, lineage, note_failure
+from swarmproof.records.tracking.lineage import last_failure_ns, note_failure
 from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.tracking.user_life import count_raised_call, life_of
 from swarmproof.records.workloads import SPECS
@@ -45,27 +47,64 @@ _is_workload_file: Final = in_folders(home / "swarmproof" / "workloads" for home
 _is_library_file: Final = in_folders(map(sysconfig.get_path, ("stdlib", "platstdlib", "purelib", "platlib")))
 
 
+@dataclass(slots=True)
+class ScriptException:
+    """An exception of the script. The defaults are the strictest reading, which stays if classifying it fails."""
+
+    place: Place
+    message: str
+    #: The other arguments of `Evidence.add_raised`.
+    loss_s: int | None = None
+    last_failure_ns: int = 0
+    call: tuple[CallFailure, int] | None = None
+
+    @classmethod
+    def of(cls, error: BaseException) -> "ScriptException":
+        return cls(Place(isinstance(error, AssertionError), type(error).__name__, "", "", False), message_of(error))
+
+    def add_to(self, evidence: Evidence) -> None:
+        evidence.add_raised(self.place, self.message, self.loss_s, self.last_failure_ns, self.call)
+
+
+@guarded
 def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = None, **_: Any) -> None:
     """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
     vars(exception)["is_seen"] = True  # it may go on to end its greenlet
-    if isinstance(user_instance, TaskSet) and is_counted(exception) and not isinstance(exception, AssertionError):
-        return  # it only ends a task, whereas in a user's `on_start` it ends the user
-    plugin, frames = _plugin_of_workload(user_instance), [frame for frame, _ in traceback.walk_tb(tb)]
-    if not plugin and _is_built_in_task(frames):
-        observe_internal_error(recorder.evidence, exception, tb)
+    raised = ScriptException.of(exception)
+    if not attempt(lambda: _classify(raised, user_instance, exception, tb), True):
         return
-    message = ": ".join(filter(None, (plugin, str(exception))))
-    place = place_of(exception, tb, lacks_setup=lacked_setup(user_instance))
-    loss_s = second_of_loss(user_instance)
-    call = _failed_call(exception, has_loss=loss_s is not None) if user_instance is not None else None
-    recorder.evidence.add_raised(place, message, loss_s, last_failure_ns(getcurrent()), call)
+    raised.add_to(recorder.evidence)
     if user_instance is None or getcurrent() is get_hub():  # the event loop handles the replies of all users
         return
     reply = LATEST_REPLY.before_exception(getcurrent())
-    if reply and not (reply.error and loss_s is None):  # some clients keep only their failures
-        failure_examples.add_exception(place, message, reply)
+    if reply and not (reply.error and raised.loss_s is None):  # some clients keep only their failures
+        failure_examples.add_exception(raised.place, raised.message, reply)
+
+
+def _classify(raised: ScriptException, user_instance: Any, exception: Exception, tb: TracebackType | None) -> bool:
+    """Fill in `raised`, and return whether the exception counts as one of the script."""
+    if internal_errors.add_if_from_observer(exception):
+        return False
+    if isinstance(user_instance, TaskSet) and is_counted(exception) and not isinstance(exception, AssertionError):
+        return False  # it only ends a task, whereas in a user's `on_start` it ends the user
+    plugin, frames = _plugin_of_workload(user_instance), [frame for frame, _ in traceback.walk_tb(tb)]
+    if not plugin and _is_built_in_task(frames):
+        internal_errors.add(exception)
+        return False
+    raised.message = ": ".join(filter(None, (plugin, raised.message)))
+    raised.place = place_of(exception, tb, lacks_setup=lacked_setup(user_instance))
+    raised.loss_s, raised.last_failure_ns = second_of_loss(user_instance), last_failure_ns(getcurrent())
+    if user_instance is not None:
+        raised.call = _failed_call(exception, has_loss=raised.loss_s is not None)
+    return True
+
+
+def _user_of(user_instance: Any) -> User | None:
+    """Locust passes the task set for an exception in a task."""
+    user = user_instance.user if isinstance(user_instance, TaskSet) else user_instance
+    return user if isinstance(user, User) else None
 
 
 def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, int] | None:
@@ -84,6 +123,7 @@ def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, 
     return (failure, now_ns // NS_PER_S) if failure else None
 
 
+@guarded
 def _on_store_error(error: Exception) -> None:
     """Count a failed `assert` or a misspelt name in a store method of the script. Other errors are the store's."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
@@ -97,17 +137,9 @@ def _is_built_in_task(frames: list[FrameType]) -> bool:
     return bool(frames) and _is_workload_file(frames[-1].f_code.co_filename) and not any(map(is_users, frames))
 
 
-def observe_internal_error(evidence: Evidence, error: BaseException, tb: TracebackType | None) -> None:
-    """Report an exception of swarmproof's or Locust's own code."""
-    place = place_of(error, tb)
-    text = f"swarmproof's load generator raised {place.exception} at {place.line}: {error}"
-    evidence.observe(INTERNAL_ERROR, place.line, text)
-
-
 def _plugin_of_workload(user_instance: Any) -> str:
     """Return the plugin whose workload this user runs, as messages call it; or ""."""
-    user = getattr(user_instance, "user", user_instance)  # Locust passes the task set
-    if not isinstance(user, User) or getattr(user, "workload", None) is None:
+    if (user := _user_of(user_instance)) is None or attribute_of(user, "workload") is None:
         return ""
     return SPECS.plugin(str(own_option(user.environment.parsed_options, "workload")))
 
@@ -131,20 +163,14 @@ def place_of(exception: BaseException, tb: TracebackType | None, *, lacks_setup:
 
 def lacked_setup(user_instance: Any = None) -> bool:
     """Whether this user, or the one whose greenlet started the current one, went on without its `on_start` requests."""
-    arguments = (argument for greenlet in lineage(getcurrent()) for argument in getattr(greenlet, "args", ()))
-    for owner in (user_instance, *arguments):
-        if isinstance(owner, User | TaskSet):
-            connector = getattr(getattr(owner, "client", None), "connector", None)
-            return getattr(getattr(connector, "start_requests", None), "were_missed", False) is True
-    return False
+    life = life_of(attribute_of(_user_of(user_instance), "greenlet")) or life_of(getcurrent())
+    return life is not None and life.has_missed_start_requests
 
 
 def second_of_loss(user_instance: Any = None) -> int | None:
     """Return the monotonic second of this user's last failed request, or None if one has succeeded since."""
     lost_ns = loss_of(getcurrent())
-    pace = getattr(getattr(user_instance, "user", user_instance), "pace", None)
-    ready_ns = getattr(pace, "ready_ns", 0)  # our clients fire no event for a success, but note when it ended
-    if lost_ns is None or (isinstance(ready_ns, int) and ready_ns > lost_ns):
+    if lost_ns is None or ready_ns(_user_of(user_instance)) > lost_ns:
         return None
     return lost_ns // NS_PER_S
 
@@ -197,8 +223,8 @@ def _reporting_errors(environment: Any, method: Callable[..., Any]) -> Callable[
         except ENDINGS:
             raise
         except Exception as error:
-            if not getattr(error, "is_reported", False):  # by the same method of a base class
-                error.is_reported = True  # type: ignore[attr-defined]
+            if "is_reported" not in vars(error):  # by the same method of a base class
+                vars(error)["is_reported"] = True
                 environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
             raise
 

@@ -17,8 +17,10 @@ from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.recording.pending_checks import has_pending_check
 from swarmproof.load.fleet.recording.script_endings import is_error
 from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.fleet.recording.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
@@ -125,10 +127,12 @@ class UserCensus:
             self._just_left.clear()
         self._next_second = end_s
 
+    @guarded
     def _on_asked(self, counts: dict[str, int]) -> None:
         self._count_users(_this_second())
         self._asked |= {name: count for name, count in counts.items() if name not in self._with_load}
 
+    @guarded
     def _on_user_start(self, user: Any) -> None:
         if not self._is_loading or is_visitor(user):
             return
@@ -145,6 +149,7 @@ class UserCensus:
         self._running[class_name] += 1
         recorder.evidence.load.classes[class_name].started += 1
 
+    @guarded
     def _on_user_end(self, user: Any, life: UserLife, greenlet: Any) -> None:
         unwrap_on_stop(user)  # its reference cycle would keep the user's sockets open
         life.service.close(time.monotonic_ns())
@@ -175,6 +180,7 @@ class UserCensus:
         else:
             count_if_idle(life)
 
+    @guarded
     def _list_tasks(self, user: Any) -> None:
         """The tasks are read when the first one begins, because `on_start` can choose them."""
         if (class_name := type(user).__name__) not in self._listed_classes:
@@ -192,6 +198,7 @@ class _VisitCensus:
     def __init__(self) -> None:
         self._errors: set[str] = set()
 
+    @guarded
     def note_early_end(self, visitor: Any, life: UserLife, error: BaseException | None) -> None:
         end = life.end or _end_of(visitor, life, error)
         if end.cause is EndCause.NO_ROW:  # each visitor is new, and `without_row` counts these
@@ -209,7 +216,7 @@ class _VisitCensus:
         recorder.evidence.load.classes[life.class_name].visit_ends[end] += 1
 
     def is_awaited(self, greenlet: Any) -> bool:
-        return has_pending_check(greenlet)
+        return attempt(lambda: has_pending_check(greenlet), False)
 
 
 def _report_task(class_name: str, name: str, runs: TaskRuns) -> None:
@@ -226,14 +233,15 @@ def _is_asleep(user: Any) -> bool:
     """The engine's users are always in the waiting state. The scheduler wakes a free user in order to end it."""
     if (gate := getattr(user.greenlet, POOL_GATE, None)) is not None and gate.lacks_work:
         return True
-    return state_of(user) == WAITING and getattr(user, "engine_connection", None) is None
+    return state_of(user) == WAITING and attribute_of(user, "engine_connection") is None
 
 
+@guarded
 def note_end(user: Any) -> None:
     """Note why a user stops. Call it while the exception that stops the user is handled, before any `on_stop`."""
     life, error = life_of(user.greenlet), sys.exception()
     is_stop = isinstance(error, StopUser | StopTest | GreenletExit) and not isinstance(error, VisitOver)
-    is_part = getattr(user, "lane_greenlet", None) is not None or is_visitor(user)  # the user or slot may go on
+    is_part = attribute_of(user, "lane_greenlet") is not None or is_visitor(user)  # the user or slot may go on
     if life is not None and is_stop and not is_part:
         life.service.close(time.monotonic_ns())
     if life is not None and life.end is None and is_stop:
@@ -254,7 +262,7 @@ def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
         return end(EndCause.EXCEPTION, type(error).__name__)
     handled = error.__context__ if error is not None else None
     # Our clients count their successes in batches, but their pace knows when the last request ended.
-    returned_ns = getattr(getattr(user, "pace", None), "returned_ns", 0)
+    returned_ns = attribute_of(attribute_of(user, "pace"), "returned_ns")
     failure = life.failure
     if failure and failure.cause is EndCause.NO_ROW and failure.at_ns >= life.service.active_ns:
         return end(failure.cause, failure.summary, tasks=max(life.tasks - life.service.empty_tasks, 0))

@@ -32,6 +32,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.patches import add_method, wrap
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors
 from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
@@ -103,6 +104,7 @@ def cancel_remaining() -> None:
     leave_all()
 
 
+@guarded
 def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
@@ -150,6 +152,9 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
                     never_began(sent.operation(), due_ns, now_ns, is_timeout=True)
             else:
                 _cancel(greenlet)
+            raise
+        except Exception as error:
+            internal_errors.add_if_from_observer(error)
             raise
         finally:
             _in_flight.pop(greenlet, None)
@@ -253,6 +258,7 @@ def _has_failed(response: Any) -> bool:
     return bool(response.request_meta["exception"]) or not 0 < (response.status_code or 0) < 400
 
 
+@guarded
 def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
     event = response.request_meta
     operation = recorder.names.operation(event["request_type"], event["name"])

@@ -13,6 +13,7 @@ import gevent
 from gevent.hub import Hub
 
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 
 #: Takes the exception and, if the script can still fetch it, what holds it.
 Report = Callable[..., None]
@@ -26,7 +27,7 @@ def watch_greenlets(report: Report, defers_exit: Callable[[SystemExit, Traceback
     @around(Hub, "handle_error")
     def handle(original: Function, hub: Any, context: Any, *raised: Any) -> None:
         _, error, trace = raised
-        if isinstance(error, SystemExit) and defers_exit(error, trace):
+        if isinstance(error, SystemExit) and attempt(lambda: defers_exit(error, trace), False):
             return
         if not isinstance(error, hub.NOT_ERROR):
             report(error, context if isinstance(context, gevent.Greenlet | tuple) else None)
@@ -38,7 +39,7 @@ def filter_greenlet_tracebacks(is_shown: IsShown) -> None:
     @around(Hub, "print_exception")
     def print_if_shown(original: Function, hub: Any, context: Any, *raised: Any) -> None:
         _, error, trace = raised
-        if not isinstance(error, BaseException) or is_shown(error, trace):
+        if not isinstance(error, BaseException) or attempt(lambda: is_shown(error, trace), True):
             original(hub, context, *raised)
 
 
@@ -47,13 +48,13 @@ def watch_threads(report: Report, matters: Callable[[TracebackType | None], bool
 
     @around(threading, "excepthook")
     def on_thread(original: Function, arguments: Any) -> None:
-        report(arguments.exc_value)
-        if isinstance(arguments.exc_value, SystemExit) or is_shown(arguments.exc_value, arguments.exc_traceback):
+        report(error := arguments.exc_value)
+        if isinstance(error, SystemExit) or attempt(lambda: is_shown(error, arguments.exc_traceback), True):
             original(arguments)
 
     @around(sys, "unraisablehook")
     def on_unraisable(original: Function, arguments: Any) -> None:
-        if matters(arguments.exc_traceback):
+        if attempt(lambda: matters(arguments.exc_traceback), True):
             report(arguments.exc_value)
         original(arguments)
 
@@ -81,6 +82,21 @@ def watch_futures(report: Report, on_fetch: Callable[[BaseException, FrameType],
 
     wrap(Future, "exception", fetching)
     logging.getLogger("concurrent.futures").addFilter(logged)  # it only logs what a future's callback raises
+
+
+def watch_pools(report: Report) -> None:
+    """The pools of `multiprocessing` keep a job's exception in its result, until `get` or an iteration raises it."""
+    from multiprocessing import pool  # a plain load test need not wait for this import
+
+    def set_result(original: Function, result: Any, index: int, outcome: tuple[bool, Any]) -> None:
+        has_succeeded, value = outcome
+        # A map raises only its first exception, so a script that handles that one has handled them all.
+        if not has_succeeded and getattr(result, "_success", True):
+            report(value, result)
+        original(result, index, outcome)
+
+    for owner in (pool.ApplyResult, pool.MapResult, pool.IMapIterator, pool.IMapUnorderedIterator):
+        around(owner, "_set")(set_result)
 
 
 def watch_asyncio(report: Report) -> None:

@@ -1,0 +1,72 @@
+"""Takes the internal errors of all processes to the run directory, by a way that needs none of the other records.
+
+A worker adds them to Locust's reports, and the master or local runner appends them to the observations.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+
+import gevent
+from locust.env import Environment
+
+from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
+from swarmproof.load.locust_adapter.runtime.internal_errors import InternalError, internal_errors
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR
+from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run_directory import RunDirectory
+
+_REPORT_KEY: Final = "swarmproof_internal_errors"
+
+
+def send_to_master(environment: Environment) -> None:
+    """In a worker. Call it after adding our other listeners of the report, so that it includes their errors."""
+
+    def add_to_report(data: dict[str, Any], **_: Any) -> None:
+        if errors := internal_errors.take():
+            data[_REPORT_KEY] = [(error.line, redact(error.text)) for error in errors]
+
+    environment.events.report_to_master.add_listener(add_to_report)
+
+
+class ErrorReports:
+    """In a master or local runner. `end_load` is called after an error, because the planned end may never come."""
+
+    def __init__(self, environment: Environment, end_load: Callable[[], None]) -> None:
+        self._end_load = end_load
+        self._loop = gevent.get_hub().loop
+        self._run: RunDirectory | None = None
+        #: By line. Until a test has a directory they wait here, and afterwards they keep a fleet from repeating them.
+        self._errors: dict[str, InternalError] = {}
+        internal_errors.on_new = self._take
+        prepend_listener(environment.events.worker_report, self._on_worker_report)
+        after_listeners(environment.events.quit, self._on_quit)
+
+    def expect_test(self) -> None:
+        """Keep further errors for the test that is starting."""
+        if self._run is not None:
+            self._run, self._errors = None, {}
+
+    def write_to(self, run: RunDirectory) -> None:
+        waiting, self._run, self._errors = list(self._errors.values()), run, {}
+        self._add([*waiting, *internal_errors.take()])
+
+    def _take(self) -> None:
+        self._add(internal_errors.take())
+
+    def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
+        self._add([InternalError(str(line), str(text)) for line, text in data.get(_REPORT_KEY, ())])
+
+    def _add(self, errors: list[InternalError]) -> None:
+        for error in errors:
+            if self._errors.setdefault(error.line, error) is error and self._run is not None:
+                with suppress(OSError):  # the exit code still shows it
+                    append_observation(self._run, Observation(INTERNAL_ERROR, error.line, error.text))
+                self._loop.run_callback_threadsafe(self._end_load)
+
+    def _on_quit(self, exit_code: int = 0, **_: Any) -> None:
+        """An error may also come after the verdict, or in a test that gets none."""
+        if self._errors and not exit_code:
+            raise SystemExit(EXIT_HARNESS)

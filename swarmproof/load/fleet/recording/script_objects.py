@@ -1,0 +1,17 @@
+"""Reads attributes of the script's objects, whose `__getattr__` may raise anything, as that of a SOAP client does."""
+
+from typing import Any
+
+
+def attribute_of(owner: object, name: str) -> Any:
+    """Return an attribute, or None if it cannot be read."""
+    try:
+        return getattr(owner, name, None)
+    except Exception:
+        return None
+
+
+def ready_ns(user: object) -> int:
+    """Return when the last request of one of our users ended; 0 for others. Our clients fire no event for a success."""
+    at_ns = attribute_of(attribute_of(user, "pace"), "ready_ns")
+    return at_ns if type(at_ns) is int else 0

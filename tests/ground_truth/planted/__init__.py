@@ -1,0 +1,1 @@
+"""Errors that are planted in the code that observes a script."""

@@ -1,0 +1,59 @@
+"""Asserts fail in a task, a greenlet and an `on_stop`. The requests swallow exceptions, as careless scripts do."""
+
+import contextlib
+import logging
+import time
+
+import gevent
+import locust
+from locust import constant, task
+
+import swarmproof
+from swarmproof import Load, group
+
+
+def check_in_task():
+    assert 1 + 1 == 3
+
+
+def check_in_greenlet():
+    assert 1 + 1 == 3
+
+
+class Stock(locust.HttpUser):
+    load = Load(users=1, iterations=3)
+    wait_time = constant(0.4)
+
+    @task
+    def browse(self):
+        with contextlib.suppress(Exception):
+            self.client.get("/stock")
+            self.client.post("/stock")  # the server has no such method
+        check_in_task()
+
+
+class Visitor(swarmproof.FastHttpUser):
+    load = Load(rate="2 for 1s", fresh_session=True)
+
+    @task
+    def visit(self):
+        with contextlib.suppress(Exception), group("visit"):
+            self.client.get("/ours")
+            self.client.post("/ours")
+        gevent.spawn(check_in_greenlet).join()
+
+
+class Custom(locust.User):
+    load = Load(users=1, iterations=1)
+
+    @task
+    def call(self):
+        with contextlib.suppress(Exception):
+            self.environment.events.request.fire(request_type="RPC", name="call", response_time=1, response_length=0)
+            self.environment.stats.log_request("RPC", "direct", 1, 0)
+            self.environment.stats.log_error("RPC", "direct", "refused")
+            logging.getLogger(__name__).error("the call was refused")
+        time.sleep(1.2)
+
+    def on_stop(self):
+        assert 1 + 1 == 3

@@ -1,0 +1,48 @@
+"""Makes one function of the observing code raise, in every process of a run that has this folder in PYTHONPATH.
+
+PLANTED names it as MODULE:FUNCTION:LINE. Without a name nothing raises, and all functions are logged instead. Each
+process appends the name of a planted or logged function to the file PLANTED_CALLS when it first calls it.
+"""
+
+import ast
+import builtins
+import os
+import sys
+from importlib.machinery import PathFinder, SourceFileLoader
+
+PACKAGES = ("swarmproof.load.fleet.recording.", "swarmproof.records.tracking.")
+PLANTED = os.environ.get("PLANTED", "")
+called = set()
+
+
+def enter(name):
+    if name not in called:
+        called.add(name)
+        descriptor = os.open(os.environ["PLANTED_CALLS"], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+        os.write(descriptor, f"{name}\n".encode())
+        os.close(descriptor)
+    return name == PLANTED
+
+
+class Loader(SourceFileLoader):
+    def get_code(self, fullname):
+        tree = ast.parse(self.get_source(fullname))
+        for node in ast.walk(tree):
+            if isinstance(node, ast.FunctionDef) and PLANTED in ("", name := f"{fullname}:{node.name}:{node.lineno}"):
+                statement = ast.parse(f"if planted_enter({name!r}): raise AttributeError('planted')").body[0]
+                node.body.insert(0, ast.increment_lineno(statement, node.lineno - 1))
+        return compile(tree, self.path, "exec")
+
+
+class Finder:
+    @staticmethod
+    def find_spec(name, path=None, _target=None):
+        is_wanted = name == PLANTED.partition(":")[0] if PLANTED else name.startswith(PACKAGES)
+        if is_wanted and (spec := PathFinder.find_spec(name, path)):
+            spec.loader = Loader(name, spec.origin)
+            return spec
+        return None
+
+
+builtins.planted_enter = enter
+sys.meta_path.insert(0, Finder)

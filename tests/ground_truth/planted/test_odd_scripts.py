@@ -1,0 +1,67 @@
+"""A failed assert is found, and a healthy script passes, whatever the script's objects do."""
+
+import pytest
+
+from swarmproof.records.run.observations import read_observations
+from tests.support.real_runs import real_run
+
+SCRIPT = """
+import os
+from multiprocessing.pool import ThreadPool
+from locust import User, task
+from swarmproof import Load
+
+IS_WRONG = os.environ["IS_WRONG"] == "True"
+
+class Strict:
+    def __getattr__(self, name):
+        raise KeyError(name)
+
+def check():
+    assert not IS_WRONG
+
+class Base(User):
+    abstract = True
+    load = Load(users=1, iterations=2)
+    client = pace = Strict()
+
+    def call(self):
+        self.environment.events.request.fire(
+            request_type="SOAP", name="stock", response_time=1, response_length=0, response=Strict()
+        )
+
+class StrictClient(Base):
+    @task
+    def read(self):
+        self.call()
+        assert not IS_WRONG
+
+class Surrogate(Base):
+    @task
+    def read(self):
+        self.call()
+        assert not IS_WRONG, "got \\ud800"
+
+class Pooled(Base):
+    @task
+    def read(self):
+        self.call()
+        with ThreadPool(1) as pool:
+            pool.apply_async(check).wait()
+            try:
+                pool.map(int, ["a", "b"])
+            except ValueError:
+                pass
+"""
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("is_wrong", [True, False])
+def test_every_failed_assert_is_counted(tmp_path, is_wrong):
+    (tmp_path / "script.py").write_text(SCRIPT)
+    options = {"rate": None, "command": "locust", "env": {"IS_WRONG": str(is_wrong)}}
+    result = real_run(tmp_path, "script.py", "--tolerate", "lag", "--threshold", "fail_ratio < 1%", **options)
+    errors = result.directory.read_json("run.json")["load"].get("user_errors", [])
+    tasks = ["StrictClient.read", "Surrogate.read", "check"] if is_wrong else []
+    assert {(error["task"], error["is_check"], error["count"]) for error in errors} == {(one, True, 2) for one in tasks}
+    assert (result.returncode, result.fields.total.count, read_observations(result.directory)) == (is_wrong, 6, [])
