@@ -130,14 +130,15 @@ def start(**form: object) -> None:
     eventually(lambda: len(workers(4)) == 2, "users on both workers")
 
 
-def judged(folder: Path) -> RunDirectory:
-    """Wait for the verdict, check that it is VALID, and return a copy of the run."""
+def judged(folder: Path, expected: str = "valid") -> RunDirectory:
+    """Wait for the verdict, check it and the nodes, and return a copy of the run."""
     name = eventually(lambda: (live := ask_master("/swarmproof/live"))["report"] and live["run"], "the verdict")
     compose("cp", f"master:/app/runs/{name}", folder)
     verdict = (run := RunDirectory(folder / name)).read_json(VERDICT_JSON)
-    assert verdict["verdict"] == "valid", verdict["summary"]
+    assert verdict["verdict"] == expected, verdict["summary"]
     valid = {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
-    assert {"linearizability", "durability", "liveness"} <= valid
+    assert {"linearizability", "durability"} <= valid
+    assert ("liveness" in valid) == (expected == "valid")
     assert_all_nodes_work()
     return run
 
@@ -222,7 +223,7 @@ def test_the_fault_buttons_work_and_the_end_of_the_test_heals(stack: None, tmp_p
         follower = next(node for node in NODES if node != leader())
         press(page, "pause", follower)
         page.click("#stop")
-        faults = read_faults(judged(tmp_path))
+        faults = read_faults(judged(tmp_path, "unknown"))  # no load follows the last fault
     assert [fault.kind for fault in faults if fault.took_effect] == ["kill", "pause", "partition", "kill", "pause"]
 
 
