@@ -18,7 +18,7 @@ JOBS ?= 3
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
-TRIALS := raft truth judge disk power fleet shop rollout search healthy
+TRIALS := raft truth judge disk power fleet shop rollout search healthy planted
 
 .PHONY: setup setup-demo demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
@@ -131,6 +131,7 @@ SOAK_fleet = $(BIN)/python -m benchmarks.soak_fleet --duration $(or $(DURATION),
 SOAK_shop = set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
 SOAK_rollout = .ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
 SOAK_search = $(BIN)/python -m tests.running.search.soak
+SOAK_planted = $(BIN)/python -m tests.ground_truth.planted.sweep
 SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy
 # Only for the former target `soak-variants`, whose cases are now in these jobs.
 SOAK_variants = $(BIN)/python -m pytest -q -n $(JOBS) --paced --job extended --job soak

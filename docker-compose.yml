@@ -186,6 +186,9 @@ services:
   worker:
     <<: *image
     command: locust -f locustfiles/mixed.py --worker --master-host master
+    # A worker finishes its tasks before it leaves. As process 1 it would ignore SIGTERM until it has reached its master.
+    stop_signal: SIGINT
+    stop_grace_period: 60s
     depends_on:
       master: {condition: service_healthy}
     healthcheck:

@@ -25,6 +25,10 @@ FEATURES = {
         "load/visits/test_http_runs.py::test_each_visit_is_one_session[alone]",
         "load/visits/test_http_runs.py::test_visitors_who_leave_before_their_task_are_missing_load",
     ),
+    "errors of the observing code": (
+        "ground_truth/planted/test_odd_scripts.py::test_every_failed_assert_is_counted",
+        "ground_truth/planted/test_planted_errors.py::test_a_sample_of_planted_errors[locust-3]",
+    ),
     "waits for a connection": (
         "load/timing/test_connection_waits.py::test_each_wait_counts_once_in_the_request_that_it_delayed[True-0]",
         "load/timing/test_connection_waits.py::test_visits_that_are_stopped_while_they_connect_count_in_an_unnamed_limit",
