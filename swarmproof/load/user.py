@@ -33,6 +33,7 @@ from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load.fleet.recording.user_census import note_end
+from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import (
     RUNNING,
     STOPPING,
@@ -357,8 +358,8 @@ class ProtocolUser(User):
         set_task_set(self, tasks)
         try:
             tasks.run()  # type: ignore[no-untyped-call]
-        except (GreenletExit, StopUser, StopTest):
-            pass
+        except (GreenletExit, StopUser, StopTest) as error:
+            report_stop_test(error)
 
     def __fan_in(self) -> None:
         """The user stops. Its lanes finish their tasks if it ended by itself or has a stop timeout."""

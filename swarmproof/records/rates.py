@@ -5,10 +5,12 @@
     1000 for 10s then 2000 for 10s then 500   steps
     0..5000 in 30s, 5000 for 1m, 5000..0 in 10s
 
+A form that people use for different loads, such as `50 in 30s` or `2,5`, is refused with a spelling for each.
 Used by the users (who keep to it), by plans and by the command line.
 """
 
 import re
+from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from swarmproof.records.durations import UNITS_S, parse_duration_s
@@ -25,8 +27,16 @@ _THEN = re.compile(r"\s*;\s*|\s+then\s+|\s*,\s+")
 _NUMBER = r"\d[\d,_]*(?:\.\d+)?"
 _STAGE = re.compile(
     rf"(?P<first>{_NUMBER})(?:\s*\.\.\s*(?P<last>{_NUMBER}))?\s*(?:/\s*(?P<unit>min|[smh]))?"
-    r"(?:\s+(?:in|for)\s+(?P<duration>.+))?"
+    r"(?:\s+(?P<word>in|for)\s+(?P<duration>.+))?"
 )
+#: Commas that separate thousands. `50,100` is left out, because it is also a likely list of steps.
+_THOUSANDS = re.compile(r"(?:[1-9],\d{3}|[1-9]\d{1,2},0\d\d)(?:,\d{3})*(?:\.\d+)?")
+#: Many languages write a thousand as 1.000, and a fraction needs no final zero.
+_DOTTED_THOUSANDS = re.compile(r"[1-9]\d{0,2}\.\d\d0")
+
+
+class AmbiguousStage(ValueError):
+    """A stage that could mean several loads. The message has a spelling for each."""
 
 
 class Stage(NamedTuple):
@@ -46,8 +56,19 @@ class Stage(NamedTuple):
 Stages = tuple[Stage, ...]
 
 
-def parse_stages(text: str) -> Stages:
-    """The stages of a rate. Errors: ValueError with one sentence."""
+def parse_stages(text: str, *, counts_users: bool = False) -> Stages:
+    """The stages of a rate, or of a number of users. Errors: ValueError with one sentence."""
+    previous = "0"
+    for part in _THEN.split(text.strip()):
+        if match := _STAGE.fullmatch(part.strip()):
+            if meanings := list(_meanings(match, previous, counts_users=counts_users)):
+                raise AmbiguousStage(f"{match[0]!r} is ambiguous; write {', or '.join(meanings)}")
+            previous = match["last"] or match["first"]
+    return recorded_stages(text)
+
+
+def recorded_stages(text: str) -> Stages:
+    """As `parse_stages`, for a stored run. An ambiguous form is read as releases up to 0.5.0 ran it."""
     parts = _THEN.split(text.strip())
     if len(parts) > MAX_STAGES:
         raise ValueError(f"a rate of {len(parts)} stages is too long; {MAX_STAGES} are allowed")
@@ -89,6 +110,41 @@ def rate_at(stages: Stages, at_s: float) -> float:
             return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * at_s / stage.duration_s
         at_s -= stage.duration_s
     return 0.0
+
+
+def _meanings(stage: re.Match[str], previous: str, *, counts_users: bool) -> Iterator[str]:
+    """Yield a spelling for each load that an ambiguous stage could mean. `previous` is the level before it."""
+    for end in ("first", "last"):
+        if spellings := list(_other_spellings(stage[end] or "", counts_users=counts_users)):
+            before, after = stage.string[: stage.start(end)], stage.string[stage.end(end) :]
+            yield from (repr(before + number + after) for number in spellings)
+            if "," in stage[end].strip(",") and not stage["last"]:
+                length = f"{'/' + stage['unit'] if stage['unit'] else ''} for {stage['duration'] or '1m'}"
+                steps = ", ".join(level + length for level in stage[end].split(",") if level)
+                yield f"{steps!r} for steps"
+            return
+    if stage["word"] == "in" and not stage["last"]:
+        level, duration = stage.string[: stage.start("word")].strip(), stage["duration"]
+        duration_s = _duration_s(duration, stage.string)
+        if _number(previous) != _number(stage["first"]):
+            yield f"'{previous}..{level} in {duration}' for a ramp"
+        yield f"'{level} for {duration}' for a constant load"
+        if not (counts_users or stage["unit"]) and (total := _number(stage["first"])):
+            unit = next((unit for unit in "sm" if total * UNITS_S[unit] >= duration_s), "h")
+            yield f"'{total * UNITS_S[unit] / duration_s:.12g}/{unit} for {duration}' for {level} in total"
+
+
+def _other_spellings(number: str, *, counts_users: bool) -> Iterator[str]:
+    """Yield the numbers that a comma or a point could stand for, unless its meaning is clear."""
+    if _DOTTED_THOUSANDS.fullmatch(number):
+        yield number.replace(".", "")
+        if not counts_users or float(number).is_integer():
+            yield f"{float(number):g}"
+    elif "," in number and not _THOUSANDS.fullmatch(number):
+        if re.fullmatch(r"\d+,\d+", number) and not counts_users:
+            yield f"{float(number.replace(',', '.')):.12g}"
+        if counts_users or not re.fullmatch(r"0,\d+", number):
+            yield f"{_number(number):.12g}"
 
 
 def _stage(text: str, whole: str) -> Stage:

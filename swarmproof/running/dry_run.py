@@ -20,7 +20,7 @@ def print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
     plan, profile, length = resolved.plan, resolved.profile, ""
     has_shape = plan.load.run_time is None and bool(resolved.shapes)
     if resolved.shapes is None:
-        printer.warn("the locustfile cannot be imported yet, so the loads of its classes are not shown")
+        printer.warn(f"the loads of the user classes are not shown, because {resolved.import_error}")
     if warning := _late_writes(resolved):
         printer.warn(warning)
     if profile.has_load_or_iterations and profile.is_finite:

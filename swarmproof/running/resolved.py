@@ -20,7 +20,7 @@ from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.rates import last_stage_end_s
-from swarmproof.running.launcher.argument_check import check_arguments
+from swarmproof.running.launcher.argument_check import InvalidLoad, check_arguments
 from swarmproof.running.launcher.inspection import LocustfileInfo, inspect_locustfile
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.running.plan.early_environment import early_environment
@@ -144,11 +144,33 @@ class ResolvedPlan:
         return self._imported.shapes if self._imported else None
 
     @cached_property
-    def _imported(self) -> LocustfileInfo | None:
+    def import_error(self) -> TargetError | None:
+        """Why the locustfiles cannot be imported. They may need the services, so a run leaves the error to Locust."""
         try:
-            return self.defines
-        except TargetError:  # Locust imports them again, and then reports the error or the missing end
-            return None
+            _ = self.defines
+        except TargetError as error:
+            return error
+        return None
+
+    @property
+    def _imported(self) -> LocustfileInfo | None:
+        return None if self.import_error else self.defines
+
+    def check_loads(self) -> None:
+        """Refuse an invalid or unused `Load`, as Locust will in a run. Raises TargetError."""
+        if is_built_in(self.scenario):
+            return
+        if isinstance(self.import_error, InvalidLoad):
+            raise self.import_error
+        if self._imported and self._imported.unused_load:
+            raise TargetError(self._imported.unused_load)
+
+    def why_users_are_ignored(self, profile: LoadProfile) -> str:
+        """Return the warning that a given number of users has no effect under this profile; otherwise ""."""
+        is_given = "users" in self.plan.load.model_fields_set and not self.launch.has_default_users
+        if is_given and profile and not profile.common:
+            return "-u and `users` of [load] have no effect, because every user class has a Load"
+        return ""
 
     @cached_property
     def profile(self) -> LoadProfile:

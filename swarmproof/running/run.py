@@ -78,6 +78,10 @@ def resolve(request: RunRequest, printer: Printer) -> ResolvedPlan:
     set_logs_private(request.plan.private_logs)
     resolved = request.resolved
     resolved.check()
+    if request.dry_run:
+        resolved.check_loads()
+        if warning := resolved.why_users_are_ignored(resolved.profile):
+            printer.warn(warning)
     load, expects_workers = resolved.plan.load, resolved.launch.expect_workers
     key = fleet_key() if load.workers or expects_workers else None  # refuses a short one
     if load.files and expects_workers and not key:

@@ -397,10 +397,8 @@ class Session:
         if self._traffic:
             self._traffic.note_load()
         phases = self._phases = PhaseWatch(self._run, self._supervisor, self._request.resolved, start_ns)
-        # Locust's command line has one user by default.
-        has_users = "users" in self._plan.load.model_fields_set and self._plan.load.users > 1
-        if has_users and phases.profile and not phases.profile.common:
-            self._printer.warn("-u and `users` of [load] have no effect, because every user class has a Load")
+        if warning := self._request.resolved.why_users_are_ignored(phases.profile):
+            self._printer.warn(warning)
         self._supervisor.engine.hold = lambda: self._read_phase.why_faults_wait() or phases.why_faults_wait()
         self._supervisor.engine.begin(self._schedule, start_ns)
 

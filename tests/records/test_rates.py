@@ -1,8 +1,13 @@
 """Rates as people write them."""
 
-import pytest
+import re
 
-from swarmproof.records.rates import MAX_STAGES, Stage, parse_stages, show_stages
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from swarmproof.records.rates import MAX_STAGES, AmbiguousStage, Stage, parse_stages, show_stages
+from swarmproof.records.run.load_info import LoadInfo
 
 
 @pytest.mark.parametrize(
@@ -10,6 +15,10 @@ from swarmproof.records.rates import MAX_STAGES, Stage, parse_stages, show_stage
     [
         ("5000", [Stage(5000, 5000, None)]),
         ("5,000/s", [Stage(5000, 5000, None)]),
+        ("1,000,000.5", [Stage(1_000_000.5, 1_000_000.5, None)]),
+        ("1.125 for 1s, 0.500 for 1s, 2.50", [Stage(1.125, 1.125, 1), Stage(0.5, 0.5, 1), Stage(2.5, 2.5, None)]),
+        ("5..5 in 1s", [Stage(5, 5, 1)]),
+        ("1,500 for 1s, 100,000", [Stage(1500, 1500, 1), Stage(100_000, 100_000, None)]),
         ("120/m", [Stage(2, 2, None)]),
         ("0..5000 in 30s", [Stage(0, 5000, 30)]),
         ("0 .. 60/m in 1m30s", [Stage(0, 1, 90)]),
@@ -52,3 +61,48 @@ def test_what_is_no_rate_is_a_sentence(text: str, sentence: str) -> None:
     with pytest.raises(ValueError, match=r"rate|stage|ramp") as caught:
         parse_stages(text)
     assert sentence in str(caught.value)
+
+
+def spellings(text: str, *, counts_users: bool = False) -> list[str]:
+    with pytest.raises(AmbiguousStage) as caught:
+        parse_stages(text, counts_users=counts_users)
+    return re.findall(r"'(.+?)'", str(caught.value))[1:]
+
+
+@pytest.mark.parametrize(
+    ("text", "counts_users", "meanings"),
+    [
+        ("50 in 30s", True, ["0..50 in 30s", "50 for 30s"]),
+        ("0..50 in 30s, 0 in 1m", True, ["50..0 in 1m", "0 for 1m"]),
+        ("600 in 1m", False, ["0..600 in 1m", "600 for 1m", "10/s for 1m"]),
+        ("30 in 1m", False, ["0..30 in 1m", "30 for 1m", "30/m for 1m"]),
+        ("90/m in 1m", False, ["0..90/m in 1m", "90/m for 1m"]),
+        ("0,5", False, ["0.5", "0 for 1m, 5 for 1m"]),
+        ("0,500", False, ["0.5", "0 for 1m, 500 for 1m"]),
+        ("2,5/m for 9s", False, ["2.5/m for 9s", "25/m for 9s", "2/m for 9s, 5/m for 9s"]),
+        ("0..1,5 in 3s", False, ["0..1.5 in 3s", "0..15 in 3s"]),
+        ("10,20,50", True, ["102050", "10 for 1m, 20 for 1m, 50 for 1m"]),
+        ("50,100", True, ["50100", "50 for 1m, 100 for 1m"]),
+        ("1.000 for 5m", True, ["1000 for 5m", "1 for 5m"]),
+        ("2.500", True, ["2500"]),
+        ("2.500", False, ["2500", "2.5"]),
+    ],
+)
+def test_an_ambiguous_stage_is_refused_with_its_meanings(text: str, counts_users: bool, meanings: list[str]) -> None:
+    assert spellings(text, counts_users=counts_users) == meanings
+    assert len({parse_stages(f"1 for 1s, {meaning}") for meaning in meanings}) == len(meanings)
+
+
+@settings(derandomize=True, max_examples=200, deadline=None)
+@given(st.text("015,._", min_size=1, max_size=7), st.sampled_from(["", " in 1m", "/m for 2s", "..5 in 1s"]))
+def test_any_number_is_refused_or_can_be_written_again(number: str, rest: str) -> None:
+    try:
+        stages = parse_stages(number + rest)
+    except ValueError:
+        return
+    if "e" not in (text := show_stages(stages)):
+        assert show_stages(parse_stages(text)) == text
+
+
+def test_a_stored_run_keeps_the_rate_that_it_had() -> None:
+    assert LoadInfo(rate="600 in 1m").stages == (Stage(600, 600, 60),)

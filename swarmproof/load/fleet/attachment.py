@@ -31,6 +31,7 @@ from swarmproof.load.fleet.joining.introduction import introduce_workers
 from swarmproof.load.fleet.load_control import busy_poll, fast_requests, optimizations
 from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_greenlet
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
+from swarmproof.load.fleet.load_control.stop_test_handler import StopTestHandler
 from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
 from swarmproof.load.fleet.monitoring.memory_forecast import MemoryWatch
 from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
@@ -109,6 +110,9 @@ def _on_init(environment: Any, **_: Any) -> None:
     if extension.loading:
         extension.loading.period.listen(environment.events)
     WorkerStop(environment)
+    StopTestHandler(
+        environment, environment.runner, lambda: extension.run if isinstance(extension, Commander) else None
+    )
     if is_worker and SETUPS.declared:
         ValueReceiver(environment.runner)
     name_limit.NameLimit(environment)

@@ -10,7 +10,9 @@ from typing import Any
 import gevent
 from gevent import get_hub, getcurrent
 from gevent.pool import Group
+from locust.exception import StopTest
 
+from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.scheduling.gate import Gate
@@ -95,7 +97,12 @@ class UserPool:
 
     def _start(self, occupant: _Occupant) -> None:
         environment = self._environment
-        user = occupant.gate.user = new_user(environment.user_classes_by_name[self._class_name], environment)
+        try:
+            user = occupant.gate.user = new_user(environment.user_classes_by_name[self._class_name], environment)
+        except StopTest as error:
+            if report_stop_test(error):
+                return
+            raise
         if not self._is_closed:
             user.start(environment.runner.user_greenlets)
             del self._by_greenlet[occupant.greenlet]

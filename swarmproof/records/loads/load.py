@@ -1,14 +1,16 @@
 """`Load`, with which a script or a plan describes the load of one user class."""
 
+import functools
 import inspect
 import math
-from collections.abc import Mapping
+from collections import deque
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, fields
 from itertools import pairwise
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from swarmproof.records.durations import parse_duration_s
-from swarmproof.records.rates import MAX_RATE_PER_S, Stage, Stages, parse_stages
+from swarmproof.records.rates import MAX_RATE_PER_S, AmbiguousStage, Stage, Stages, parse_stages
 
 #: The limit of a rate without `users`. One process can hold this many connections to a server that has stalled.
 DEFAULT_MAX_USERS: Final = 1000
@@ -26,6 +28,35 @@ class LoadError(ValueError):
     """A load that is invalid or has no clear meaning. The message is one sentence."""
 
 
+class LoadArgumentError(LoadError, TypeError):
+    """An argument that `Load` does not take."""
+
+
+#: The latest `Load`s that the script has created. Each should belong to a user class.
+CREATED_LOADS: Final[deque["Load"]] = deque(maxlen=10_000)
+#: The classes that have them. Locust may import a file twice, and the first classes must not vanish before the check.
+_OWNERS: Final[deque[type]] = deque(maxlen=CREATED_LOADS.maxlen)
+
+_Class = TypeVar("_Class", bound=type)
+
+
+def _checking_calls(cls: _Class) -> _Class:
+    """Refuse wrong arguments with a LoadError, which `--dry-run` tells from other errors, and fill `CREATED_LOADS`."""
+    initialize = vars(cls)["__init__"]
+
+    @functools.wraps(initialize)
+    def checked(self: "Load", *unnamed: object, **arguments: object) -> None:
+        if unnamed:
+            raise LoadArgumentError("the arguments of a Load need names, as in Load(users=10) or Load(rate=10)")
+        _check_names(arguments)
+        initialize(self, **arguments)
+        CREATED_LOADS.append(self)
+
+    cls.__init__ = checked  # type: ignore[misc]
+    return cls
+
+
+@_checking_calls
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Load:
     """The load of one user class. Assign it to the class attribute `load`.
@@ -82,6 +113,9 @@ class Load:
             if levels[-1] != levels[-2] or any(later < earlier for earlier, later in pairwise(levels)):
                 raise LoadError("with iterations_per_user, users can only rise and then stay, as in '0..10 in 30s, 10'")
 
+    def __set_name__(self, owner: type, name: str) -> None:
+        _OWNERS.append(owner)
+
     def __repr__(self) -> str:
         return f"Load({', '.join(f'{name}={value!r}' for name, value in self.arguments().items())})"
 
@@ -124,7 +158,9 @@ class Load:
         if not isinstance(self.users, str):
             _check_count("users", self.users, MAX_USERS)
         try:
-            stages = () if "/" in str(self.users) else parse_stages(str(self.users))
+            stages = () if "/" in str(self.users) else parse_stages(str(self.users), counts_users=True)
+        except AmbiguousStage as error:
+            raise LoadError(f"users: {error}") from None
         except ValueError:
             stages = ()
         levels = [level for first, last, _ in stages for level in (first, last)]
@@ -144,12 +180,20 @@ def declared_load(user_class: type) -> Load | None:
 
 def overridden(load: Load | None, changes: Mapping[str, Any]) -> Load | None:
     """Return `load` with a plan's arguments in place of its own. False removes an argument. Raises LoadError."""
-    known = [field.name for field in fields(Load)]
-    if unknown := changes.keys() - known:
-        raise LoadError(f"a Load has no argument {min(unknown)!r}; it takes {', '.join(known)}")
+    _check_names(changes)
     merged = {**(load.arguments() if load else {}), **changes}
     arguments = {name: value for name, value in merged.items() if value is not False}
-    return Load(**arguments) if arguments else None
+    if not arguments:
+        return None
+    result = Load(**arguments)
+    CREATED_LOADS.pop()  # the script has not created this one
+    return result
+
+
+def _check_names(names: Collection[str]) -> None:
+    known = [field.name for field in fields(Load)]
+    if unknown := set(names).difference(known):
+        raise LoadArgumentError(f"a Load has no argument {min(unknown)!r}; it takes {', '.join(known)}")
 
 
 def _check_count(name: str, count: object, most: int) -> None:

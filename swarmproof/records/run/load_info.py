@@ -10,7 +10,7 @@ from typing import Any, Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import LoadGroup, LoadProfile, stored
-from swarmproof.records.rates import Stages, parse_stages
+from swarmproof.records.rates import Stages, recorded_stages
 from swarmproof.records.storage.json_record import EMPTY, NULL, JsonRecord
 
 LOST_WORKERS_TOLERANCE: Final = "lost-workers"
@@ -260,7 +260,7 @@ class LoadInfo(JsonRecord):
     def stages(self) -> Stages:
         """The stages of `rate`; none in a closed load, or if the text is damaged."""
         try:
-            return parse_stages(self.rate)
+            return recorded_stages(self.rate)
         except ValueError:
             return ()
 

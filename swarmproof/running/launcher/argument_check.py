@@ -25,6 +25,10 @@ from swarmproof.targets.runtime.own_python import own_environment, own_program
 _TAIL_BYTES: Final = 16 * 1024
 
 
+class InvalidLoad(TargetError):
+    """The locustfile cannot be imported, because one of its `Load`s is invalid."""
+
+
 def check_arguments(question: Question, env: Mapping[str, str] | None = None) -> Answer:
     """Import the locustfile with the additional variables `env`, and sort the command line. Raises TargetError."""
     with tempfile.TemporaryFile() as result, tempfile.TemporaryFile() as log:
@@ -53,6 +57,6 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         return answer
     if process.returncode == system.TIMED_OUT:
         raise TargetError(f"importing the locustfile took more than {IMPORT_WITHIN_S} s")
-    raise TargetError(
+    raise (InvalidLoad if found.get("has_invalid_load") else TargetError)(
         found.get("refused") or why_not_loaded(lines) or f"the locustfile cannot be run: {last_words(lines)}"
     )

@@ -56,7 +56,7 @@ WRAPPED = {
     "locust.user.task.DefaultTaskSet": "execute_task",
     "locust.user.task.TaskSet": "_sleep execute_next_task execute_task wait",
     "locust.user.users.PytestUser": "run",
-    "locust.user.users.User": "start stop",
+    "locust.user.users.User": "run start stop",
     "logging.Handler": "format",
     "logging.Logger": "makeRecord",
     "os": "_exit",

@@ -26,6 +26,8 @@ def with_load(**arguments) -> DeclaredClass:
         {"start": 5, "fresh_session": True},
         *({"users": users} for users in (0, True, 1.5, "1.5", "5/s", "0..5", "0 for 1s")),
         *({"rate": rate} for rate in (0, -1, True, float("nan"), 10**400, "fast")),
+        *({name: text} for name in ("users", "rate") for text in ("50 in 30s", "10,20,50", "0,5", "1.000")),
+        {"user": 1},
         {"users": 1, "start": -1},
         {"iterations": 1, "iterations_per_user": 1},
         {"rate": 1, "iterations_per_user": 1},

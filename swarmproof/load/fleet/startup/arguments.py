@@ -112,6 +112,8 @@ class LocustfileInfo:
     feeds: Sequence[str] = ()
     #: The `DeclaredClass` of each user class, as JSON.
     declared: Sequence[Mapping[str, Any]] = ()
+    #: The refusal of a `Load` that no user class has.
+    unused_load: str = ""
 
     @property
     def has_shape(self) -> bool:
@@ -295,6 +297,8 @@ class _Sorter:
             "--host": parsed.host or None,
             **self._workers(parsed),
         }
+        if default and parsed.num_users is None and not {"-u", "--users"} & dict(self._for_run).keys():
+            self._answer.launch["has_default_users"] = True
         if parsed.exit_code_on_error:
             values["--threshold"] = "fail_ratio<=0"
             self._answer.warnings.append("--exit-code-on-error: a failed request misses a threshold, with exit code 4")

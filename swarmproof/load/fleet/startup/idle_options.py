@@ -1,4 +1,7 @@
-"""Refuses options that would have no effect on this test, such as a mistyped tag. A plain load test only warns."""
+"""Refuses options that would have no effect on this test, such as a mistyped tag. A plain load test only warns.
+
+A `Load` without an effect is always refused, because another load would be sent in its place.
+"""
 
 import logging
 from collections.abc import Iterator
@@ -8,6 +11,7 @@ from typing import Any
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
+from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused
 from swarmproof.load.locust_adapter.tags import unknown_tags
 from swarmproof.load.own_options import own_option
 
@@ -19,6 +23,8 @@ def refuse_idle_options(environment: Any, **_: Any) -> None:
     parsed = environment.parsed_options
     if parsed is None or getattr(parsed, "worker", False) or not hasattr(environment, "swarmproof"):
         return
+    if unused := why_load_is_unused((environment.available_user_classes or {}).values()):
+        raise SystemExit(f"{ERROR_PREFIX}{unused}")
     for sentence in idle_options(environment):
         if is_planned(parsed) or needs_verdict(environment):
             raise SystemExit(f"{ERROR_PREFIX}{sentence}")

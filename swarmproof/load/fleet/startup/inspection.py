@@ -21,13 +21,17 @@ from swarmproof.load.fleet.startup.jobs import InspectJob
 from swarmproof.load.fleet.startup.settings import BUILT_IN, USER_SCRIPT, Settings, install
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
+from swarmproof.records.loads.load import LoadError
 
 #: As long as the supervisor waits for Locust's first progress.
 IMPORT_WITHIN_S: Final = 90
 
 
 def inspect_and_exit(job: InspectJob) -> NoReturn:
-    """Write {"answer": an Answer, "files": the imported files} or {"refused": a message}, and end the process."""
+    """Write {"answer": an Answer, "files": the imported files} or {"refused": a message}, and end the process.
+
+    After an exception, the traceback is in the log, and "has_invalid_load" says whether a `Load` raised it.
+    """
     from swarmproof.targets.runtime.sockets.redirects import (
         close_listed_ports,  # the other jobs do not need its imports
     )
@@ -46,7 +50,8 @@ def inspect_and_exit(job: InspectJob) -> NoReturn:
         found["refused"] = str(error)
     except SystemExit as end:
         found["refused"] = end.code if isinstance(end.code, str) else ""
-    except Exception:
+    except Exception as error:
+        found["has_invalid_load"] = isinstance(error, LoadError)
         traceback.print_exc()
     with open(result_fd, "w", encoding="utf-8") as file:
         json.dump(found, file)
@@ -74,6 +79,7 @@ def _inspect(question: Question) -> dict[str, Any]:
 
     from swarmproof.load.fleet.final_reading import declared_reads
     from swarmproof.load.fleet.load_control.profiles import inspected_class
+    from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused
     from swarmproof.load.fleet.startup.used_files import FEED_FILES, UsedFiles
 
     install(_Settings(question))
@@ -107,6 +113,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         opened=used.opened(),
         feeds=sorted(FEED_FILES),
         declared=[inspected_class(user_class).to_json() for user_class in user_classes.values()],
+        unused_load=why_load_is_unused(user_classes.values()),
     )
     answer.follows_rate, answer.shapes = answer.defines.follows_rate, list(shapes)
     return {"answer": asdict(answer), "files": files}

@@ -34,6 +34,8 @@ class Launch:
     from_settings: Sequence[str] = ()
     #: As in Locust, the load needs no run time: the script or Ctrl-C ends it.
     may_be_endless: bool = False
+    #: Whether the plan's `users` is only Locust's default for a command line without -u.
+    has_default_users: bool = False
     #: Options of `swarmproof run` that were given without importing the locustfile to see whether it defines them too.
     unchecked_flags: Sequence[str] = ()
     #: Whether the main job's user classes are chosen in the web UI, after its servers have started.

@@ -24,6 +24,7 @@ from locust.exception import StopTest, StopUser
 from locust.runners import Runner, locust_exception_handler
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.task_starts import (
     GATE,
     TASK_PART,
@@ -177,7 +178,9 @@ class Slot:
     def _new_visitor(self) -> Any:
         try:
             return self._class(self._environment)
-        except StopTest:
+        except StopTest as error:
+            if report_stop_test(error):
+                raise StopUser from None
             raise
         except Exception as error:
             if not isinstance(error, StopUser):

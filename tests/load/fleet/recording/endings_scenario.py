@@ -7,7 +7,7 @@ from urllib.request import urlopen
 
 import gevent
 from locust import FastHttpUser, HttpUser, User, constant, events, task
-from locust.exception import StopTest
+from locust.exception import StopUser
 
 from swarmproof.load.fleet import extension  # noqa: F401
 
@@ -82,8 +82,8 @@ class Ending(FastHttpUser):
     def end(self) -> None:
         for path in ["/good"] * 20 + ["/broken"] * 5:
             self.client.get(path)
-        if os.environ["ENDING"] == "StopTest":
-            raise StopTest
+        if os.environ["ENDING"] == "StopUser":
+            raise StopUser
         self.environment.runner.quit()
 
 

@@ -106,7 +106,7 @@ def test_a_task_that_quits_ends_the_run_and_loses_nothing(
 def test_idle_time_after_the_last_user_is_not_part_of_the_load(
     server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("ENDING", "StopTest")
+    monkeypatch.setenv("ENDING", "StopUser")
     store = LatencyStore.load(run_locust(SCENARIO, tmp_path, server.option, "Ending", users=1, seconds=6).run)
     assert store.summary().count == len(server.log) == 25
     assert store.span().end_s <= store.seconds()[-1] + 1
