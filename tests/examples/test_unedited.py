@@ -41,6 +41,7 @@ ONLY_READ = {
     "documents/scenes.py": {"gauntlet", "pysyncobj-compaction"},
     "faults/test_options.py": {"gauntlet", "etcd-gauntlet", "pysyncobj-compaction"},
     "project/test_makefile.py": {"hundred-power-cuts"},
+    "running/plan/test_plan.py": {"websocket-rpc"},
     "running/plan/test_plan_warnings.py": {"gauntlet", "hundred-kills"},
 }
 #: They are no part of the release check.

@@ -55,7 +55,7 @@ class ErrorReply:
     code: int | str | None = None
     #: Any details of the error.
     payload: Any = None
-    # Set by `with_received`.
+    #: The server's whole message, which examples of failures show. The built-in codecs set it.
     received_message: Any = field(default=None, init=False, repr=False, compare=False)
 
 

@@ -35,6 +35,7 @@ GUARDED = {
     "load/locust_adapter/connections/stock_clients.py": {"select.POLLIN"},
     "load/locust_adapter/fast_requests/pools.py": {"select.POLLIN"},
     "load/locust_adapter/http_clients/hidden_failures.py": {"import fcntl"},
+    "load/locust_adapter/membership/departure.py": {"os.kill"},
     "load/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
     "load/timing/kernel_times.py": {"socket.CMSG_SPACE"},
     "protocols/websocket.py": {"os.register_at_fork"},

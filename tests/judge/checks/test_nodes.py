@@ -71,7 +71,7 @@ def test_the_report_has_the_names_of_the_nodes_and_the_wait_of_the_users(tmp_pat
     contents = Contents(RunDirectory(tmp_path), case.facts, faults=case.faults, latency=case.latency)
     contents.use_verdict(verdict_of(case))
     assert [row[0] for row in account_tables(contents)["nodes"]] == [f"{name} ({at})" for name, at in DIALLED.items()]
-    assert "5.2 s" in recovery_text(contents)
+    assert "5.20 s" in recovery_text(contents)
 
 
 @pytest.mark.parametrize(

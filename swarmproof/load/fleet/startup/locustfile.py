@@ -53,7 +53,9 @@ def apply_plan(
         announce = (lambda line: None) if worker else say
         pids = () if worker else context.target_pids  # a worker gets the master's hosts with its users
         replaced = point_at_targets(environment, context.addresses, context.links, announce, pids)
-        replace(RunSettings.of(environment.parsed_options), replaced_hosts=replaced).store(environment.parsed_options)
+        if replaced:
+            options = environment.parsed_options
+            replace(RunSettings.of(options), replaced_hosts=replaced).store(options)
     except UnknownPort as error:
         refuse(str(error))
     without = (
