@@ -30,6 +30,7 @@ from websockets.protocol import Protocol, State
 from websockets.server import ServerProtocol
 
 from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError
 from swarmproof.protocols.websocket_events import (
     ABNORMAL_CLOSURE,
@@ -438,7 +439,7 @@ def _refusal(response: Response) -> str:
         text = f"HTTP {status}"
     places = response.headers.get_all("Location") if 300 <= status < 400 else []
     # Without its query, which may hold a ticket or another name each time.
-    return f"{text} to {places[0].partition('?')[0]}" if places else text
+    return f"{text} to {without_tokens(places[0].partition('?')[0])}" if places else text
 
 
 def unmasked_frame(first: int, data: bytes) -> bytes:

@@ -18,6 +18,7 @@ from typing import Any
 
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data, remember
+from swarmproof.core.redaction.options import plan_without_option_values, remember_secret_flags
 
 RUN_JSON = "run.json"
 #: The key of run.json that has the checksum of its other values. Readers do not see it.
@@ -153,6 +154,12 @@ def _without_secrets(facts: Any) -> Any:
     for part in (facts, facts.get("load")) if isinstance(facts, dict) else ():
         if isinstance(part, dict):
             remember({name: part.get(name) for name in ("plan", "arguments", "host")})
+    if isinstance(facts, dict):
+        # Only Locust may know these options, and it adds them after the supervisor has written their values.
+        flags = invocation.get("secret_flags") if isinstance(invocation := facts.get("invocation"), dict) else None
+        remember_secret_flags(map(str, flags) if isinstance(flags, list) else ())
+        if isinstance(text := facts.get("plan_text"), str):
+            facts = facts | {"plan_text": plan_without_option_values(text)}
     return redact_data(facts)
 
 

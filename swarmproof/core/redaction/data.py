@@ -19,6 +19,7 @@ from swarmproof.core.redaction.known import (
     remember_with_name,
 )
 from swarmproof.core.redaction.names import HIDDEN, is_distinctive, is_secret, looks_random
+from swarmproof.core.redaction.options import is_secret_option, without_option_values
 from swarmproof.core.redaction.patterns import (
     SEPARATOR,
     Span,
@@ -128,6 +129,8 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 
 def _walk(value: Any, name: str, table: str, visit: _Visit) -> Any:
+    if table == "options" and visit is _redacted and value not in ("", None) and is_secret_option(name):
+        return HIDDEN
     if isinstance(value, str):
         if table == "env" and looks_random(value):
             return visit(value, name, [(0, len(value))])
@@ -147,7 +150,7 @@ def _walk(value: Any, name: str, table: str, visit: _Visit) -> Any:
         return copy
     if isinstance(value, list | tuple):
         if all(isinstance(item, str) for item in value):
-            return list(_words(value, name, visit))
+            return list(_words(without_option_values(value) if visit is _redacted else value, name, visit))
         return [_walk(item, name, table, visit) for item in value]
     if table in _SETTINGS and isinstance(value, int | float) and is_secret(name, str(value)):
         return HIDDEN

@@ -14,6 +14,7 @@ from urllib.parse import quote, quote_plus, unquote
 
 from swarmproof.core.redaction.escapes import find_in_escaped
 from swarmproof.core.redaction.names import HIDDEN, is_distinctive, is_token_in_url, looks_random
+from swarmproof.core.redaction.options import SECRET_FLAGS
 from swarmproof.core.redaction.patterns import SEPARATOR, Span, find_secrets, hide, may_have_secrets
 from swarmproof.core.redaction.pieces import Pieces, lines_of
 from swarmproof.core.redaction.recent import RecentSecrets
@@ -221,6 +222,7 @@ def forget() -> None:
     global _known
     _known = {}
     _recent.clear()
+    SECRET_FLAGS.clear()
     _redact_cached.cache_clear()
 
 

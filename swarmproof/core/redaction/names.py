@@ -56,6 +56,8 @@ _PATH: Final = re.compile(
 )
 _OPAQUE: Final = re.compile(r"\w[\w+=-]{9,}", re.ASCII)
 _MIXED: Final = re.compile(r"[A-Z]{2}[_-]?[a-z\d]|[a-z\d][A-Z]|(?=[a-z]{0,11}\d)(?=\d{0,11}[a-z])[a-z\d]{12}")
+_JOINED_WORDS: Final = re.compile(r"[A-Z]?[a-z]{2,}+(?>[_-]?[A-Z][a-z]++|[_-][a-z]{2,}+)++\d{0,2}")
+_VOWELS: Final = frozenset("aeiouy")
 _ORDINARY: Final = re.compile(
     r".{0,5}|[A-Z]?[a-z]{1,9}|[A-Z]{1,9}|\d{1,11}|\d+[.:][\d.:]+|\W+"
     r"|(?i:postgresql|swarmproof|locustfile|linearizable|serializable|replication|production|development)",
@@ -104,6 +106,15 @@ def _classify(name: str) -> tuple[bool, bool, bool]:
 def is_token_in_url(part: str) -> bool:
     """Whether a segment of a path, or a parameter, is a token rather than a name such as `createPayment`."""
     return looks_random(part) and (len(part) >= _MIN_LETTERS or any(map(str.isdecimal, part)))
+
+
+def is_generated_name(name: str) -> bool:
+    """Whether a key, or a part of a path, is a token. Unlike values, these often are words, as in `addressLine1`."""
+    name = name.lstrip("+-")
+    if not is_token_in_url(name):
+        return False
+    words = _WORD.findall(name) if _JOINED_WORDS.fullmatch(name) else []
+    return len(words) < 2 or any(_VOWELS.isdisjoint(word.lower()) for word in words)
 
 
 def is_placeholder(value: str) -> bool:

@@ -1,12 +1,32 @@
 """Secrets in the path and query of a URL, as in a webhook's. No name marks them as secrets."""
 
 import re
+from collections.abc import Callable
 from typing import Final
 
 from swarmproof.core.redaction.known import remember_secret, remember_with_name
+from swarmproof.core.redaction.names import HIDDEN, is_generated_name
 from swarmproof.core.redaction.patterns import find_url_tokens
 
 _URL: Final = re.compile(r"://(?:[^\s/?]*@)?(?P<host>[^\s/?]+(?:/|\?))(?P<rest>\S+)")
+#: The characters of base64 that a path escapes.
+_ESCAPE: Final = re.compile(r"%(?:2[BF]|3D)", re.IGNORECASE)
+#: A shorter part is never taken for a token.
+_PATH_PART: Final = re.compile(rf"(?>[\w+-]|{_ESCAPE.pattern}){{10,}}+(?:=++(?!\w))?", re.IGNORECASE)
+
+
+def tokens_in_path(path: str) -> list[str]:
+    """Return the parts that look generated. In a path that a server has chosen, any of them may be a credential."""
+    return [part for part in _PATH_PART.findall(path) if _is_token(part)]
+
+
+def without_tokens(path: str, stand_in: Callable[[str], str] = lambda _: HIDDEN) -> str:
+    """Replace the `tokens_in_path`. They are not remembered, because an id may also be a ledger's key."""
+    return _PATH_PART.sub(lambda part: stand_in(part[0]) if _is_token(part[0]) else part[0], path)
+
+
+def _is_token(part: str) -> bool:
+    return is_generated_name(_ESCAPE.sub("+", part))
 
 
 def remember_url_tokens(text: str) -> None:

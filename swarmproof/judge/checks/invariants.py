@@ -25,6 +25,7 @@ from swarmproof.records.run.invariants import BLIND, HELD, UNTESTED_INVARIANTS, 
 from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import InvariantOutcome, LoadEffects
+from swarmproof.records.service.routes import shown_page
 from swarmproof.records.tracking.call_outcomes import READING
 
 #: So few requests of one name can all fail by chance, as during a fault.
@@ -93,7 +94,7 @@ def _gaps_in_load(case: Case) -> tuple[Message | None, str]:
         how = "failed or was redirected each time" if doubtful else "never succeeded"
         return None, f"invariants under {names}, which {how}" if names and writes else ""
     if doubtful:
-        path = min(diverted[doubtful[0]], default="")
+        path = shown_page(min(diverted[doubtful[0]], default=""))
         remedy = f'if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
         text = f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen"
         return Message(text, remedy), ""

@@ -1,6 +1,6 @@
 """Inspects and extends Locust's command line and configuration file parsers."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
@@ -17,6 +17,14 @@ def actions_by_flag(parser: Any) -> dict[str, Any]:
 def secret_names(parser: Any) -> list[str]:
     """The attribute names of the options declared with `is_secret=True`."""
     return [action.dest for action in parser._actions if getattr(action, "is_secret", False)]
+
+
+def secret_spellings(parser: Any, words: Iterable[str]) -> list[str]:
+    """The flags of those options, and the abbreviations of them among the words of a command line."""
+    actions, names = actions_by_flag(parser), secret_names(parser)
+    flags = [flag for flag, action in actions.items() if action.dest in names and action.nargs != 0]
+    typed = {word.partition("=")[0] for word in words if word.startswith("--")} - {"--", *actions}
+    return flags + sorted(start for start in typed if any(flag.startswith(start) for flag in flags))
 
 
 def empty_like(parser: Any) -> Any:

@@ -20,6 +20,7 @@ from swarmproof.records.examples.exchange import (
     safe_text,
 )
 from swarmproof.records.examples.steps import Request
+from swarmproof.records.service.routes import shown_page
 
 _MAX_BYTES: Final = DETAILED_CHARS + MARGIN_BYTES
 #: So many of the pushes that came instead of a reply are shown.
@@ -163,5 +164,5 @@ class Capture:
             is_login=self.is_login,
             is_evidence=self.is_evidence,
             name=safe_text(self.key[1], LINE_CHARS, credentials) if self.diverted_to else "",
-            diverted_to=safe_text(self.diverted_to, LINE_CHARS, credentials),
+            diverted_to=safe_text(shown_page(self.diverted_to), LINE_CHARS, credentials),
         )

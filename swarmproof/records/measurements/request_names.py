@@ -29,8 +29,8 @@ ADVICE: Final = 'group URLs that contain ids with name=, as in name="/items/{id}
 _FEW: Final = 20
 #: These rows are not those of requests.
 _ALWAYS_KEPT: Final = (CONNECT, LISTEN)
-#: The variable parts of a name: a query, and words with a digit.
-VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*")
+#: The variable parts of a name: a query, words with a digit, and the numbered stand-ins of a redirect's tokens.
+VARIABLE: Final = re.compile(r"\?.*|\b[^\W\d]*\d[\w-]*|\*\*\*\d+")
 #: In a route such as `PUT /notes/#`, it matches any one part of a name.
 ANY_ID: Final = "#"
 _SEPARATOR: Final = re.compile(r"([ /?&=])")

@@ -1,15 +1,22 @@
 """Request names without their ids, and where these requests were redirected."""
 
 import functools
+import re
+import zlib
 from collections import Counter
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.redaction import HIDDEN
+from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.records.measurements.request_names import without_ids
 
 #: Stands for destinations that do not repeat, such as the page of each new object.
 NEW_PAGES: Final = "(new pages)"
 #: Beyond so many pairs of route and destination, further destinations count as `NEW_PAGES`.
 _MAX_PAIRS: Final = 2_000
+#: Enough to tell one page from a new page each time, and too few to reveal a token.
+_STAND_INS: Final = 100
+_NUMBERED: Final = re.compile(rf"{re.escape(HIDDEN)}\d+")
 
 
 @functools.lru_cache(maxsize=4096)
@@ -23,10 +30,20 @@ def route_of(name: str) -> str:
     return name[:start] + without_ids(name[start:])
 
 
+def with_stand_ins(path: str) -> str:
+    """Replace each token in the path of a redirect by `***` and a small number, which differs for most others."""
+    return without_tokens(path, lambda token: f"{HIDDEN}{zlib.crc32(token.encode(errors='replace')) % _STAND_INS}")
+
+
+def shown_page(page: str) -> str:
+    """Return a result of `with_stand_ins` without those numbers."""
+    return _NUMBERED.sub(HIDDEN, page)
+
+
 class Destination(NamedTuple):
     """The unrelated page to which a request was redirected."""
 
-    #: Its path. With `is_same_path` also the names of its parameters, as in `/index.php?do=#`.
+    #: Its path, `with_stand_ins`. With `is_same_path` also the names of its parameters, as in `/index.php?do=#`.
     page: str
     #: Whether only the query has changed.
     is_same_path: bool = False

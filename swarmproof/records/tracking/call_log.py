@@ -59,7 +59,7 @@ MAX_SKIPPED: Final = 1000
 @functools.lru_cache(1024)
 def request_key(method: str, name: object) -> str:
     """Return a request's method and name, without its ids and query."""
-    return f"{method.upper()} " + re.sub(r"(?<=/)[^/\d]*\d[^/]*", "", str(name).partition("?")[0])
+    return f"{method.upper()} " + re.sub(r"(?<=/)[^/\d*]*[\d*][^/]*", "", str(name).partition("?")[0])
 
 
 def skips(key: str) -> bool:

@@ -3,12 +3,12 @@
 import math
 import tomllib
 from collections.abc import Collection, Sequence
-from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
 from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import HIDDEN
+from swarmproof.core.redaction.options import without_option_values
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.kinds.spelling import own_flag
 from swarmproof.records.run.invocation import FormOption, Way
@@ -84,18 +84,7 @@ def _workers(info: RunInfo) -> int:
 
 
 def _masked(words: Sequence[str], info: RunInfo) -> list[str]:
-    """Hide the values of secret options. The usual redaction leaves those that are as short as a PIN."""
-    flags, masked = info.invocation.secret_flags, []
-    names = {flag.lstrip("-").replace("_", "-") for flag in flags}
-    for before, word in pairwise(["", *words]):
-        name, _, value = word.removeprefix("--option=").partition("=")
-        if before in flags and word:
-            masked.append(HIDDEN)
-        elif value and name.lstrip("-").replace("_", "-") in names:
-            masked.append(word.removesuffix(value) + HIDDEN)
-        else:
-            masked.append(word)
-    return masked
+    return without_option_values(words, info.invocation.secret_flags)
 
 
 def _without(words: Sequence[str], flags: Collection[str], switches: Collection[str] = _SWITCHES) -> list[str]:

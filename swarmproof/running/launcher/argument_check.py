@@ -14,6 +14,7 @@ from typing import Final
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import remember_secret
 from swarmproof.core.redaction.logs import read_tail
+from swarmproof.core.redaction.options import remember_secret_flags
 from swarmproof.load.fleet.startup.arguments import Answer, LocustfileInfo, Question
 from swarmproof.load.fleet.startup.inspection import IMPORT_WITHIN_S
 from swarmproof.load.fleet.startup.jobs import LOCUST_PROGRAM, InspectJob, job_environment
@@ -54,6 +55,7 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         remember_info(files, (env or {}) if question.locustfiles else None, answer.defines)
         for secret in answer.secrets:
             remember_secret(secret)
+        remember_secret_flags(answer.secret_flags)
         return answer
     if process.returncode == system.TIMED_OUT:
         raise TargetError(f"importing the locustfile took more than {IMPORT_WITHIN_S} s")

@@ -19,6 +19,7 @@ import requests
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.load.fleet.recording.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
@@ -213,7 +214,7 @@ def _use_of(response: requests.Response, redirects: Sequence[str], *, has_login:
         return None
     if not is_read and _has_taken_effect(response, path):
         return None
-    path = redact(path)
+    path = redact(without_tokens(path))
     text = Message(f"{label} was redirected to {path}", f'if that is expected, add redirects=["{path}"] to @invariant')
     # The status of such a page is 200, so a function that merely checks `ok` has relied on it.
     return _Use(text, status, _ROUTE, is_barrier=True, is_read=True)

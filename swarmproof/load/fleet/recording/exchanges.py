@@ -16,6 +16,7 @@ from swarmproof.core.redaction.credentials import Credentials, occurrences_of
 from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
+from swarmproof.core.redaction.urls import tokens_in_path
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
@@ -171,9 +172,28 @@ class RawExchange:
             [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
             [self._sent, *(hop.request.body for hop in hops)],
         )
+        found = Credentials([*self._redirect_tokens(), *found.values])
         if not isinstance(self._failure, DescribedFailure):
             return found
         return Credentials([*found.values, *filter(is_distinctive, map(self._failure.as_in_text, found.values))])
+
+    def _redirect_tokens(self) -> list[str]:
+        """Return the tokens in the paths that the server has chosen, unless the script's own URL has them too."""
+        if not (urls := [url for _, url in self._requests()]):
+            return []
+        asked = self._name if self._may_lack_first_hop() else urls[0]
+        urls += [str(hop.headers.get("location", "")) for hop in self._hops() if 300 <= (hop.status_code or 0) < 400]
+        paths = (_ORIGIN.sub("", url).partition("?")[0] for url in urls)
+        return [token for path in paths for token in tokens_in_path(path) if token not in asked]
+
+    def _may_lack_first_hop(self) -> bool:
+        """Locust's clients keep only the last request after an error, FastHttpUser also after a bad status."""
+        response = self._response
+        if len(self._hops()) > 1:
+            return False
+        if isinstance(response, FastResponse):
+            return bool(getattr(response.request, "unverifiable", True))  # urllib's word for redirected
+        return isinstance(response, Response) and not self.status
 
     def possible_tokens(self, chars: int = REPLY_CHARS) -> Credentials:
         """A login's reply may have a token under any name, and a script with a mistake never sends it back."""

@@ -1,18 +1,20 @@
 """Passes Locust's own output through `core.redaction`: log, console, failures and exceptions."""
 
+import sys
 from typing import Any
 
 from locust import events
 
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
 from swarmproof.core.redaction.messages import declared_secrets
+from swarmproof.core.redaction.options import remember_secret_flags
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.fleet.distributed.sent_secrets import collect_sent_secrets
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import filter_errors
-from swarmproof.load.locust_adapter.parsers import actions_by_flag, secret_names
+from swarmproof.load.locust_adapter.parsers import secret_names, secret_spellings
 from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 
 #: The newest parser: it knows which options the locustfile declares with `is_secret=True`.
@@ -33,8 +35,7 @@ def redact_locust_output() -> None:
 
 def secret_flags() -> list[str]:
     """Return the flags of the options that are declared with `is_secret=True`."""
-    names = secret_names(_parser) if _parser else ()
-    return [flag for flag, action in actions_by_flag(_parser).items() if action.dest in names] if names else []
+    return secret_spellings(_parser, sys.argv[1:]) if _parser else []
 
 
 def _keep_parser(parser: Any, **_: Any) -> None:
@@ -53,6 +54,7 @@ def _remember_options(environment: Any, **_: Any) -> None:
     """Remember the secrets in logins, options and hosts, which may come from a file, the web form or the master."""
     options = getattr(environment.parsed_options, "__dict__", {})
     remember(options)
+    remember_secret_flags(secret_flags())
     remember({"hosts": [environment.host, *(user.host for user in environment.user_classes)]})
     for name in secret_names(_parser) if _parser else ():
         remember_secret(str(options.get(name) or ""))

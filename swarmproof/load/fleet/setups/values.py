@@ -10,7 +10,7 @@ from typing import Any, Final
 import msgpack
 
 from swarmproof.core.read_only import ReadOnlyDict, ReadOnlyList
-from swarmproof.core.redaction.names import is_secret, is_token_in_url
+from swarmproof.core.redaction.names import is_generated_name, is_secret, is_token_in_url
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.records.storage.values import MAX_DEPTH
 
@@ -68,7 +68,7 @@ def decode(data: bytes, *, is_read_only: bool = False) -> Any:
 
 
 def hide_secrets(name: str, value: Any) -> None:
-    """Redact the texts in a value that are named like secrets or look generated.
+    """Redact the texts in a value that are named like secrets or look generated, and the keys that look generated.
 
     Hiding every text would also merge request names such as `/items/blue-mug`.
     """
@@ -78,13 +78,16 @@ def hide_secrets(name: str, value: Any) -> None:
 
 def _secrets_in(name: str, value: Any) -> Iterator[str]:
     """Breadth first, so that a token beside a long list of ids is within the limit."""
-    members = [(name, value)]
+    members: list[tuple[str | None, Any]] = [(name, value)]  # a key has no label
     for label, member in members:
         if isinstance(member, dict):
             members += ((str(key), item) for key, item in member.items())
+            members += ((None, key) for key in member)
         elif isinstance(member, list):
             members += ((label, item) for item in member)
         elif isinstance(member, str | bytes):
             text = member if isinstance(member, str) else member.decode(errors="replace")
-            if is_secret(label, text) or is_secret(name, text) or is_token_in_url(text):
+            if label is None:
+                yield from filter(is_generated_name, [text])
+            elif is_secret(label, text) or is_secret(name, text) or is_token_in_url(text):
                 yield text

@@ -27,6 +27,7 @@ from swarmproof.load.fleet.startup.plan_options import (
 from swarmproof.load.locust_adapter.parsers import (
     actions_by_flag,
     secret_names,
+    secret_spellings,
 )
 from swarmproof.load.own_options import PREFIX, is_own
 
@@ -131,8 +132,9 @@ class Answer:
     #: Fields of `Launch`.
     launch: dict[str, Any] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
-    #: The values of options with `is_secret=True`.
+    #: The values of options with `is_secret=True`, and their flags.
     secrets: list[str] = field(default_factory=list)
+    secret_flags: list[str] = field(default_factory=list)
     #: Whether `--rate` can count the requests of all user classes.
     follows_rate: bool = False
     #: The names of its load shapes.
@@ -198,6 +200,7 @@ class _Sorter:
         answer.launch |= {"classes": self._positional, "passed": self._passed, "stop_timeout_s": parsed.stop_timeout}
         secret = secret_names(self._parser)
         answer.secrets = [str(value) for name in secret if (value := getattr(parsed, name, None))]
+        answer.secret_flags = secret_spellings(self._parser, words)
         if self._question.reads_settings:
             answer.launch["from_settings"] = list(TRANSLATED)
         return answer

@@ -5,9 +5,11 @@ import re
 from typing import Any, Final
 from urllib.parse import parse_qsl, urljoin, urlsplit
 
+from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.core.redaction.urls import tokens_in_path
 from swarmproof.load.locust_adapter.http_clients.responses import sent_line
 from swarmproof.records.measurements.request_names import without_ids
-from swarmproof.records.service.routes import Destination
+from swarmproof.records.service.routes import Destination, with_stand_ins
 
 #: A URL or absolute path whose path needs no resolving. urllib would add a third to the cost of a redirected request.
 _PLAIN: Final = re.compile(r"(?:https?://[\w.:-]+)?((?=/)(?:/[\w%~-][\w%~.-]*)*/?)(?:[?#]|\Z)", re.ASCII)
@@ -55,6 +57,9 @@ def destination_of(asked: str, reached: str, *, is_read: bool = False) -> Destin
 @functools.lru_cache(maxsize=1024)
 def _parsed_destination(asked: str, reached: str, is_read: bool) -> Destination | None:
     if (path := diversion(asked, reached, is_read=is_read)) or "?" not in asked:
+        if tokens := tokens_in_path(path):
+            SENT.hide(tokens)  # a service logs the path
+            path = with_stand_ins(path)
         return Destination(path) if path else None
     try:
         first, last = paths_of(asked, reached)
@@ -66,7 +71,7 @@ def _parsed_destination(asked: str, reached: str, is_read: bool) -> Destination 
     if wanted <= got:
         return None
     names = sorted({without_ids(name) for name, _ in got if name.isprintable()})
-    return Destination(f"{last or '/'}?" + "&".join(f"{name}=#" for name in names), is_same_path=True)
+    return Destination(f"{with_stand_ins(last) or '/'}?" + "&".join(f"{name}=#" for name in names), is_same_path=True)
 
 
 def diversion_of(asked: object, response: Any, *, is_read: bool = False) -> Destination | None:

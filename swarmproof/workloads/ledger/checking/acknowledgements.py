@@ -20,7 +20,7 @@ from swarmproof.workloads.ledger.checking.indeterminate import outside_faults
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Writes
 
 #: The parts of a path that may be ids.
-_IDS: Final = re.compile(r"[^\s/;]*\d[^\s/;]*")
+_IDS: Final = re.compile(r"[^\s/;]*[\d*][^\s/;]*")
 #: If writes are redirected to more kinds of path than this, the paths have the names of their entries in them.
 _MAX_DESTINATIONS: Final = 3
 

@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
+from swarmproof.core.redaction.urls import without_tokens
 
 _MAX_PAGE_BYTES: Final = 4 << 20
 
@@ -49,7 +50,7 @@ class Trace:
     def why_incomplete(self, usual_redirects: Set[str], *, is_list: bool) -> Message | None:
         if unusual := self.redirects - usual_redirects:
             return Message(
-                f"the reader was redirected to {min(unusual)}, unlike in its proof",
+                f"the reader was redirected to {without_tokens(min(unusual))}, unlike in its proof",
                 "see in the application's log why it redirected the reader",
             )
         if is_list and self.last_status >= 400 and self.last_status not in (404, 416):

@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
 from swarmproof.core.redaction.known import redact_path
+from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import (
@@ -104,8 +105,8 @@ class BlockAttempt:
     def is_redirect(self) -> bool:
         return self.call.answer is Answer.REDIRECT
 
-    def stored(self) -> StoredAttempt:
-        """Return the part that is recorded, without secrets."""
+    def stored(self, destinations: Collection[str] = ()) -> StoredAttempt:
+        """Return the part that is recorded, without secrets. `destinations` are the paths of its block's redirects."""
         call, status, code = self.call, self.status, self.code
         hops: list[Any] = []
         hop = call.previous_hop
@@ -118,14 +119,14 @@ class BlockAttempt:
             delivery = Delivery.UNSEEN  # a failed event does not say whether the server answered
         return StoredAttempt(
             self.method,
-            storable(self.path),
+            storable(without_tokens(self.path) if self.path in destinations else self.path),
             None if self.is_unobserved else delivery,
             status,
             call.answer if status is None else None,
             code and storable(code),
             self.failed,
             call.decision is Decision.REJECTED,
-            location and storable(re.split(r"[;,\s]", location)[0]),
+            location and storable(without_tokens(re.split(r"[;,\s]", location)[0])),
             tuple(hops),
             bool(location) and set() < _words(_last_segment(location)) <= _words(call.request.decode(errors="replace")),
         )

@@ -345,7 +345,8 @@ class Write:
 
     def _trace(self, block: Block, writing: list[BlockAttempt], status: str, raised: _Raised) -> BlockTrace:
         attempts = writing or block.attempts
-        stored = [attempt.stored() for attempt in attempts[-MAX_ATTEMPTS:]]
+        destinations = [attempt.call.destination for attempt in block.attempts if attempt.call.location]
+        stored = [attempt.stored(destinations) for attempt in attempts[-MAX_ATTEMPTS:]]
         ending = Ending.COMPLETED if raised is None else Ending.STOPPED if raised is GreenletExit else Ending.RAISED
         is_declared = status == OK and any(attempt.status == 207 in self._statuses.acknowledged for attempt in writing)
         by_script = bool(writing) and (self._override == OK or is_declared)
