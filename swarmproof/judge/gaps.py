@@ -15,7 +15,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.finding import Finding, summarize
-from swarmproof.judge.kinds import INJECTED_STATUS, LOST_WORKER, SHARED_KEYS
+from swarmproof.judge.kinds import GENERATOR_TROUBLE, INJECTED_STATUS, LOST_WORKER, SHARED_KEYS, THRESHOLDS
 from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
 from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation
@@ -52,6 +52,7 @@ _OLDER_DATA: Final = Message(
     "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
 )
 NEEDS_ALL_WORKERS: Final = "check the data with a finished run in which no worker is lost"
+AVOID_SHORTAGE: Final = "raise that limit of the machine, add workers on other machines, or lower the load"
 _PARTIAL: Final = "in the records that are left: "
 
 
@@ -69,7 +70,7 @@ def with_record_gaps(check: Assessment, case: Case) -> Assessment:
         )
     if _affects(case.damage, _DEPENDS_ON.get(check.kind, _TIMELINE)):
         return _with_damage(check)
-    return check if check.kind in _INDEPENDENT_OF_RELAY else _with_failed_relay(check, case)
+    return check if check.kind in _INDEPENDENT_OF_RELAY else _with_shortage(_with_failed_relay(check, case), case)
 
 
 def _with_damage(check: Assessment) -> Assessment:
@@ -87,6 +88,21 @@ def _with_failed_relay(check: Assessment, case: Case) -> Assessment:
         return check
     details = with_reservation(check.reason, failure.full_text)
     return doubt_result(check, Finding.of(FAILED_RELAY, UNKNOWN, failure.text, failure.next_step, details=details))
+
+
+def _with_shortage(check: Assessment, case: Case) -> Assessment:
+    """Requests that the generator could not send are failures in the figures, and may hide a recovery."""
+    if check.verdict not in (INVALID, MISSED) or case.latency is None or not case.latency.evidence.refused:
+        return check
+    evidence = case.latency.evidence
+    may_hide_recovery = check.kind == "liveness" and any(
+        evidence.had_shortage(fault.healed_s) for fault in case.impacts
+    )
+    if not (may_hide_recovery or check.kind == THRESHOLDS):
+        return check
+    sentence = f"the load generator ran out of {' and '.join(evidence.refused)}, which may explain the result"
+    details = with_reservation(check.reason, sentence)
+    return doubt_result(check, Finding.of(GENERATOR_TROUBLE, UNKNOWN, sentence, AVOID_SHORTAGE, details=details))
 
 
 def with_history_damage(check: Assessment, damage: Collection[str]) -> Assessment:

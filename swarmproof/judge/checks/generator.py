@@ -10,6 +10,7 @@ from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_a
 from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes, size_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
+from swarmproof.judge.gaps import AVOID_SHORTAGE
 from swarmproof.judge.kinds import (
     DIFFERENT_LOAD,
     GENERATOR_TROUBLE,
@@ -270,5 +271,5 @@ def _shortages(case: "Case", evidence: dict[str, Any]) -> list[Message]:
         evidence["refused_by_this_machine"] = dict(known.refused)
         what = " and ".join(f"{name} {grouped(count)} times" for name, count in known.refused.most_common())
         text = f"the load generator ran out of {what}: its users could not run their tasks"
-        shortages.append(Message(text, "raise that limit of the machine, or use fewer users", details=text))
+        shortages.append(Message(text, AVOID_SHORTAGE, details=text))
     return shortages

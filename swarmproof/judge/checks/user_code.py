@@ -3,6 +3,7 @@
 An `assert` that fails is the scenario's own check of the server: invalid. Any other exception says that the scenario
 did not do what it was written for: unknown. What follows from a request that a planned fault broke changes nothing.
 Neither does a call that the fault broke and that its client did not report; the thresholds count it as a failure.
+What follows a request that lacked a local port or a file is left to the check of the generator, which cannot pass then.
 """
 
 from collections import Counter
@@ -61,7 +62,7 @@ def assess(case: Case) -> Assessment | None:
     accounting, users = Accounting(case), case.info.load.all_users or 1
     observations: list[Observation] = []
     in_order: list[_Unexplained] = []
-    excused, outages = 0, _violating_outages(case, accounting)
+    excused, in_shortage, outages = 0, 0, _violating_outages(case, accounting)
     for place, what in raised.items():
         omission = _omission(case, place, what)
         kind = DOUBTFUL_ASSERT if omission else FAILED_ASSERT if place.is_check else SCRIPT_EXCEPTION
@@ -80,7 +81,9 @@ def assess(case: Case) -> Assessment | None:
         explained = min(caused.total() + in_outages, what.count)
         excused += explained
         observations += [observe(at_s * NS_PER_S, None, count) for at_s, count in sorted(caused.items())]
-        if (others := what.count - explained) > 0:
+        unsent = min(_after_shortages(what, caused, case.latency), what.count - explained)
+        in_shortage += unsent
+        if (others := what.count - explained - unsent) > 0:
             observations.append(observe(None, None, others))  # without a time, no fault explains it
             if not accounting.explanation(observations[-1]):
                 in_order.append(_Unexplained(place, what.message, others, omission, kind))
@@ -96,6 +99,7 @@ def assess(case: Case) -> Assessment | None:
     answer = partial(Assessment, NAME, examined=examined, observations=tuple(observations))
     if not found:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
+        why = "caused by the generator's shortage, or otherwise explained" if in_shortage else why
         finding = Finding.of(NAME, VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}")
         return answer([finding], evidence)
     first = raised[(asserts or found)[0].place]
@@ -127,6 +131,12 @@ def assess(case: Case) -> Assessment | None:
     if cause and cause.kind in (NEVER_WORKED if follow_failures else {NO_CONNECTION}):
         finding = Finding.of(cause.kind, UNKNOWN, cause.text, details=reason)
     return answer([finding], evidence)
+
+
+def _after_shortages(what: Raised, caused: Counter[int], latency: LatencyStore) -> int:
+    """Count the exceptions that followed a failed request during a shortage, apart from `caused`."""
+    failures = what.after_loss - caused
+    return sum(count for at_s, count in failures.items() if latency.evidence.had_shortage(at_s, at_s))
 
 
 def _fault_at_onset(case: Case, accounting: Accounting, first_s: int) -> FaultPeriod | None:

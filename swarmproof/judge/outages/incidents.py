@@ -90,7 +90,14 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
     for name, gap in interruptible(gaps):
         found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
+    found = [_beside_shortage(incident, latency) for incident in found]
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
+
+
+def _beside_shortage(incident: Incident, latency: LatencyStore) -> Incident:
+    """Requests that lacked a local port or a file never reached the server. A wait still shows that it hung."""
+    is_unproven = incident.symptom != HUNG and latency.evidence.had_shortage(incident.first_s, incident.last_s)
+    return replace(incident, is_suspicion=True) if is_unproven else incident
 
 
 def is_witness(incident: Incident) -> bool:

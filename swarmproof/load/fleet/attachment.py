@@ -52,6 +52,7 @@ from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_liste
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.locust_adapter.membership.departure import forward_sigterm_to_forks
+from swarmproof.load.locust_adapter.runners import keep_monitor_running
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -155,6 +156,7 @@ interrupt_in_main_greenlet()
 forward_sigterm_to_forks()
 add_own_options(_add_options)
 guard_web_ui()
+keep_monitor_running()
 update_clock_at_init()
 prepend_listener(events.init, _before_init)
 events.init.add_listener(_on_init)

@@ -4,9 +4,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+import gevent
 from locust import User, log, runners
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.records.recorder import recorder
 
 #: Is called with the method that it replaces.
 Wrapper = Callable[[Callable[[], None]], None]
@@ -20,6 +22,20 @@ def send_report(worker: Any) -> None:
 def wrap_shutdown(runner: Any, stop: Wrapper, quit_: Wrapper) -> None:
     patches.replace(runner, "stop", partial(stop, runner.stop))
     patches.replace(runner, "quit", partial(quit_, runner.quit))
+
+
+def keep_monitor_running() -> None:
+    """Restart Locust's CPU monitor when it cannot open a file. Without workers, its end would end the test."""
+
+    @patches.around(runners.Runner, "monitor_cpu_and_memory")
+    def restarting(monitor: patches.Function, self: runners.Runner) -> None:
+        while True:
+            try:
+                monitor(self)
+            except OSError as error:
+                if not recorder.evidence.note_shortage(error):
+                    raise
+            gevent.sleep(runners.CPU_MONITOR_INTERVAL)
 
 
 def watch_users(runner: Any, on_asked: Callable[[dict[str, int]], None], on_start: Callable[[Any], None]) -> None:

@@ -40,7 +40,7 @@ from swarmproof.load.recording.failures import ConnectFailed, RequestFailure, Sc
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
 from swarmproof.load.timing.pace import end_wait
 from swarmproof.records.measurements import violations
-from swarmproof.records.measurements.evidence import note_loss, shortage_in
+from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
@@ -423,8 +423,7 @@ class Recording:
     def _note_failure(failure: Exception) -> None:
         """For the verdict: what the user's code does next may follow from it, and it may be this machine's fault."""
         note_loss(getcurrent(), monotonic_ns())
-        if shortage := shortage_in(failure):
-            recorder.evidence.refused[shortage] += 1
+        recorder.evidence.note_shortage(failure)
 
     def _tell_user_error(self, failure: UserCodeRaised) -> None:
         """What a task raises Locust sees by itself; not what is raised in the event loop or in the engine."""

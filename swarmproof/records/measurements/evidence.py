@@ -5,6 +5,7 @@ which operations were answered without a check of ours. It travels and is stored
 """
 
 import errno
+import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
@@ -67,7 +68,9 @@ _OF_USERS: Final = (USERS_STARTED, USERS_PAST_ON_START, USERS_ENDED, USERS_DIED,
 ERROR_REPLIES: Final = "error replies"
 #: These are counted in the second in which they were due. Releases up to 0.4.0 recorded only their total.
 DROPPED_ARRIVALS: Final = "dropped arrivals"
-_OF_REQUESTS: Final = (ERROR_REPLIES, DROPPED_ARRIVALS)
+#: The seconds of `Evidence.refused`. Releases up to 0.5.0 recorded only its totals.
+SHORTAGES: Final = "shortages"
+_OF_REQUESTS: Final = (ERROR_REPLIES, DROPPED_ARRIVALS, SHORTAGES)
 _ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, *_OF_REQUESTS, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
 
 #: A user that has waited for less when it is stopped does not count as blocked.
@@ -81,6 +84,11 @@ _SHORTAGES: Final = {
     errno.ENOMEM: "memory",
     errno.ENOBUFS: "buffers for sockets",
     errno.EADDRNOTAVAIL: "local ports",
+    errno.EADDRINUSE: "local ports",  # of a client that binds its socket first
+    # Windows sockets: WSAEMFILE, WSAEADDRINUSE and WSAENOBUFS.
+    10024: "open files",
+    10048: "local ports",
+    10055: "buffers for sockets",
 }
 _LINKS_FOLLOWED: Final = 20
 
@@ -332,6 +340,18 @@ class Evidence:
         """Add to the current second of `activity`."""
         if count > 0:
             self.activity[key][time.monotonic_ns() // NS_PER_S] += count
+
+    def note_shortage(self, error: BaseException) -> bool:
+        """Count an error if this machine's lack of a resource has caused it, and return whether that is so."""
+        if shortage := shortage_in(error):
+            self.refused[shortage] += 1
+            self.count_activity(SHORTAGES, 1)
+        return bool(shortage)
+
+    def had_shortage(self, begin_s: float, end_s: float = math.inf) -> bool:
+        """Whether the generator may have lacked a resource in this period, to the second."""
+        seconds = self.activity[SHORTAGES]
+        return any(begin_s - 1 < second <= end_s + 1 for second in seconds) if seconds else bool(self.refused)
 
     def note_script_error(self, message: str) -> None:
         if (second := time.monotonic_ns() // NS_PER_S) not in self.script_errors:

@@ -8,7 +8,10 @@ import pytest
 
 from swarmproof.judge import judge
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from tests.support.processes import ROOT, ServerProcess
+from swarmproof.targets.runtime.sockets.loopback import accepts
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.support.processes import ROOT, ServerProcess, wait_until
+from tests.support.real_runs import RealRun
 
 FILES_AT_MOST = 48
 
@@ -27,3 +30,48 @@ def test_users_without_a_descriptor_leave_the_run_unknown_and_the_reason_is_told
     assert verdict.check("protocol").verdict == "valid", "those that could run had their replies"
     assert "ran out of open files (ulimit -n)" in verdict.check("generator").reason
     assert run.read_json(RUN_JSON)["load"]["refused_by_this_machine"]
+
+
+HOARDING = """
+import os, resource
+from locust import HttpUser, runners, task
+from swarmproof import Load
+
+runners.CPU_MONITOR_INTERVAL = 0.2
+
+class Visitor(HttpUser):
+    load, visits = Load(rate="10 for 6s", fresh_session=True), 0
+
+    @task
+    def look(self):
+        Visitor.visits += 1
+        if Visitor.visits == 20:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (200, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+        while 20 <= Visitor.visits < 58:
+            try:
+                HELD.append(os.open(os.devnull, os.O_RDONLY))
+            except OSError:
+                break
+        while Visitor.visits == 60 and HELD:
+            os.close(HELD.pop())
+        self.client.get("/")
+
+HELD = []
+"""
+
+
+@pytest.mark.further
+def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text(HOARDING)
+    (port,) = free_ports(1)
+    with RealRun(tmp_path) as run:
+        server = run.python("-m", "http.server", "--bind", "127.0.0.1", str(port))
+        wait_until(lambda: accepts("127.0.0.1", port), "the server")
+        run.start("shop.py", "-H", f"http://127.0.0.1:{port}", "--tolerate", "lag", rate=None)
+        result = run.finish()
+        served = server.log().count("GET / ")
+    assert result.returncode == 2
+    assert 19 <= served < 30
+    assert run.requests() == 60
+    assert not result.fields.unplanned_outages
+    assert result.check("generator")["evidence"]["refused_by_this_machine"]["open files (ulimit -n)"] >= 60 - served

@@ -47,7 +47,7 @@ WRAPPED = {
     "locust.html": "render_template_from",
     "locust.rpc.zmqrpc.BaseSocket": "__init__",
     "locust.runners.MasterRunner": "handle_message",
-    "locust.runners.Runner": "log_exception spawn_users",
+    "locust.runners.Runner": "log_exception monitor_cpu_and_memory spawn_users",
     "locust.runners.WorkerRunner": "__init__ connect_to_master handle_message",
     "locust.stats.StatsCSV": "_exceptions_data_rows _failures_data_rows _requests_data_rows",
     "locust.stats.StatsCSVFileWriter": "_stats_history_data_rows close_files stats_writer",

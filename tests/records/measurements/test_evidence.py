@@ -44,6 +44,7 @@ def test_a_machine_that_has_no_more_is_found_behind_other_errors() -> None:
     failure = ValueError("cannot connect")
     failure.__context__ = refused(errno.EMFILE)  # as `raise ... from None` leaves it
     assert shortage_in(failure) == "open files (ulimit -n)"
+    assert shortage_in(refused(errno.EADDRINUSE)) == shortage_in(OSError(10048, "WSAEADDRINUSE")) == "local ports"
     assert shortage_in(MemoryError()) == "memory"
     assert shortage_in(ValueError("wrapped", refused(errno.EADDRNOTAVAIL))) == "local ports"
 

@@ -35,7 +35,7 @@ class StopTestHandler:
         prepend_listener(environment.events.test_start, lambda **_: self._allow(may_stop=True))
         prepend_listener(environment.events.test_stopping, lambda **_: self._allow(may_stop=False))
         if isinstance(runner, MasterRunner):
-            runner.register_message(_STOP_TEST, lambda msg, **_: self._stop(str(msg.data)))
+            runner.register_message(_STOP_TEST, lambda msg, **_: self._stop(str(msg.data["reason"])))
         else:
             watch_stop_requests(runner, self._on_raised)
 
@@ -52,7 +52,7 @@ class StopTestHandler:
             return
         self._may_stop = False
         if isinstance(self._runner, WorkerRunner):
-            self._runner.send_message(_STOP_TEST, reason)
+            self._runner.send_message(_STOP_TEST, {"reason": reason})
             return
         gevent.spawn(self._runner.stop if self._environment.web_ui else self._runner.quit)
         text = "the script raised StopTest" + (f": {reason}" if reason else "")

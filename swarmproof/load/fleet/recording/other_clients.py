@@ -35,7 +35,7 @@ from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.examples.folding import FailureTexts
-from swarmproof.records.measurements.evidence import note_loss, shortage_in
+from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
@@ -153,8 +153,8 @@ def _keep_reply(request_type: Any, name: Any, took_ms: Any, response: Any, excep
 
 
 def _note_cause(operation: str, exception: Any, response: Any) -> None:
-    if isinstance(exception, BaseException) and (shortage := shortage_in(exception)):
-        recorder.evidence.refused[shortage] += 1
+    if isinstance(exception, BaseException):
+        recorder.evidence.note_shortage(exception)
     if not isinstance(exception, _BROKE_OFF):
         recorder.evidence.note_failed_status(operation, attribute_of(response, "status_code"))
 

@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import Final
 
 from swarmproof.records.measurements.evidence import CallFailure, causes_of, shortage_in
+from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.stream_life import is_counted
 
 _NETWORK_ERRORS: Final = (ConnectionError, TimeoutError, socket.gaierror, ssl.SSLError, HTTPException)
@@ -52,6 +53,12 @@ def unreported_failure(error: BaseException, *, follows_failure: bool) -> CallFa
             return CallFailure.POSSIBLY_COUNTED
         return CallFailure.TIMEOUT if has_timed_out else CallFailure.CONNECTION
     return CallFailure.POSSIBLE if any(map(_may_be_of_client, causes)) and not follows_failure else None
+
+
+def note_unreported_shortage(error: BaseException) -> None:
+    """Count a lack of ports or files that has ended a task, unless a failed request has counted it."""
+    if not any(map(_has_failed_request, causes_of(error))):
+        recorder.evidence.note_shortage(error)
 
 
 def _causes_in_last_call(error: BaseException) -> Iterator[BaseException]:

@@ -20,7 +20,7 @@ from locust import TaskSet, User
 from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.recording.failure_examples import failure_examples
-from swarmproof.load.fleet.recording.raised_calls import unreported_failure
+from swarmproof.load.fleet.recording.raised_calls import note_unreported_shortage, unreported_failure
 from swarmproof.load.fleet.recording.script_objects import attribute_of, ready_ns
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors, message_of
@@ -112,6 +112,7 @@ def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, 
     greenlet, now_ns = getcurrent(), time.monotonic_ns()
     follows_failure = has_loss and (loss_of(greenlet) or 0) > getattr(greenlet, "raised_ns", 0)
     greenlet.raised_ns = now_ns
+    note_unreported_shortage(exception)
     failure = unreported_failure(exception, follows_failure=follows_failure)
     frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
     if failure is CallFailure.CONNECTION and getattr(greenlet, "blocked_task", None) in frames:
