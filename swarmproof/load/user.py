@@ -32,7 +32,7 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
-from swarmproof.load.fleet.recording.user_census import note_end
+from swarmproof.load.fleet.observing.user_census import note_end
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import (
     RUNNING,

@@ -195,7 +195,7 @@ FEATURES = {
         "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[through_run_plan-ledger-unknown]",
     ),
     "thresholds, script metrics": both(
-        "load/fleet/recording/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
+        "load/fleet/observing/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
     ),
     "examples of lasting failures and exceptions": (
         "records/examples/test_lasting.py::test_a_server_that_recovers_has_no_example_of_an_exception",

@@ -84,18 +84,18 @@ NAMES: Final[dict[str, Renamed]] = {
     "report.text.lines": _in("compat.aliases.conclusions", "closing_lines verdict_line"),
     "report.outcome": _in("compat.aliases.conclusions", "judge_and_report report_run"),
     "load.fleet.conclusion.summary": {"format_duration": "report.numbers:duration"},
-    "load.fleet.recording.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
+    "load.fleet.measuring.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
     "load.fleet.distributed.last_reports": {
         "hear_out": ":wait_for_last_reports",
         **_in("records.step_progress:STALL_S", "AFTER_STOP_WITHIN_S WITHIN_S"),
     },
     "load.engine.descriptors": {"raise_descriptor_limit": "core.open_files"},
-    "load.fleet.recording.load_info": {"errors_of": "report.topics.failures"},
+    "load.fleet.measuring.load_info": {"errors_of": "report.topics.failures"},
     "load.fleet.distributed.lost_workers": {"Roll": ":LostWorkers"},
     "load.fleet.monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
     "load.fleet.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
     "load.fleet.monitoring.live_run": {"Second": "compat.aliases.outages"},
-    "load.fleet.recording.redacted_output": {"StartForm": "load.fleet.web.form_values:StartForm"},
+    "load.fleet.measuring.redacted_output": {"StartForm": "load.fleet.web.form_values:StartForm"},
     "load.fleet.web.view": {
         "WORKERS_LAG_S": "load.fleet.load_control.abort_thresholds",
         "MAX_POINTS": "load.fleet.monitoring.live_charts",
@@ -334,7 +334,7 @@ ADAPTED: Final[dict[str, Renamed]] = {
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Fault": {"begin": "inject", "strike": "inject_one", "heals_from_strike": "heals_from_injection"}},
-    "load.fleet.recording.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
+    "load.fleet.measuring.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
     "load.connections.session": {"Session": {"judge": "error_source"}},
     "targets.store_connection": {"StoreConnection": {"status": "node_status"}},
     "load.user": {"ProtocolUser": {"exchange_class": "engine_connection_class"}},

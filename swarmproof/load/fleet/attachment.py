@@ -33,13 +33,13 @@ from swarmproof.load.fleet.load_control.interrupts import interrupt_in_main_gree
 from swarmproof.load.fleet.load_control.pauses import prepare_worker
 from swarmproof.load.fleet.load_control.stop_test_handler import StopTestHandler
 from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
+from swarmproof.load.fleet.measuring import name_limit
+from swarmproof.load.fleet.measuring.redacted_output import redact_locust_output
 from swarmproof.load.fleet.monitoring.memory_forecast import MemoryWatch
 from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
+from swarmproof.load.fleet.observing.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.processes.master import Commander
 from swarmproof.load.fleet.processes.worker import Worker
-from swarmproof.load.fleet.recording import name_limit
-from swarmproof.load.fleet.recording.redacted_output import redact_locust_output
-from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.setups.sharing import ValueReceiver
 from swarmproof.load.fleet.startup.idle_options import refuse_idle_options

@@ -5,7 +5,7 @@ from typing import Any, Final
 import gevent
 from locust import events
 
-from swarmproof.load.fleet.recording.script_source import is_script_function
+from swarmproof.load.fleet.observing.script_source import is_script_function
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS

@@ -17,9 +17,9 @@ from gevent import get_hub, getcurrent
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
-from swarmproof.load.fleet.recording.exchanges import DETAILED_CHARS, RawExchange
-from swarmproof.load.fleet.recording.observers import is_observing
-from swarmproof.load.fleet.recording.script_exceptions import is_users, place_of
+from swarmproof.load.fleet.observing.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.fleet.observing.observers import is_observing
+from swarmproof.load.fleet.observing.script_exceptions import is_users, place_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised

@@ -25,8 +25,8 @@ from locust.exception import StopTest, StopUser
 
 from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.fleet.load_control.profiles import profile_of
-from swarmproof.load.fleet.recording.pending_checks import has_pending_check
-from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users, place_of
+from swarmproof.load.fleet.observing.pending_checks import has_pending_check
+from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk

@@ -20,7 +20,7 @@ import requests
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.urls import without_tokens
-from swarmproof.load.fleet.recording.script_source import is_within
+from swarmproof.load.fleet.observing.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.records.tracking.call_outcomes import READING, http_writes

@@ -18,7 +18,7 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.recording.observers import is_observing, observing
+from swarmproof.load.fleet.observing.observers import is_observing, observing
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
 from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 from gevent import GreenletExit
 
 from swarmproof.core.message import ProblemError
-from swarmproof.load.fleet.recording.exchanges import RawExchange
-from swarmproof.load.fleet.recording.observers import observing
+from swarmproof.load.fleet.observing.exchanges import RawExchange
+from swarmproof.load.fleet.observing.observers import observing
 from swarmproof.load.fleet.setups.registry import SETUPS, SetupError
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import script_lines

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.load.fleet.recording.exchanges import RawExchange
+from swarmproof.load.fleet.observing.exchanges import RawExchange
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, ReadClient, ReadError, Response
 

@@ -16,7 +16,7 @@ from locust import runners
 from locust.env import Environment
 
 from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
-from swarmproof.load.fleet.recording.generator_health import CPU_SHARE_LIMIT, HealthProbe
+from swarmproof.load.fleet.measuring.generator_health import CPU_SHARE_LIMIT, HealthProbe
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT

@@ -16,8 +16,8 @@ import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.metrics import BUCKETS_S, RunCollector, cumulative_buckets
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.records.measurements.breakers import BreakerLog
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore

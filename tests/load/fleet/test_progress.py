@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 import pytest
 
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.progress import MAX_OPERATIONS, progress_line, recent_rate
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.offered import Offered
 

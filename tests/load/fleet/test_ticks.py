@@ -12,10 +12,10 @@ from locust.env import Environment
 
 from swarmproof.load.fleet.load_control import time_slices
 from swarmproof.load.fleet.load_control.time_slices import in_turns
+from swarmproof.load.fleet.measuring.user_records import Loading
 from swarmproof.load.fleet.processes.base import AFTER_THE_SECOND_S, RunExtension
 from swarmproof.load.fleet.processes.master import Commander
 from swarmproof.load.fleet.processes.run_records import RunRecords
-from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.records.recorder import recorder
 
 DEADLINE_S = 20

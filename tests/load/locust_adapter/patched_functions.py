@@ -12,6 +12,7 @@ import functools
 import gc
 import inspect
 import json
+import multiprocessing.pool  # noqa: F401
 import posix
 import sys
 from pathlib import Path

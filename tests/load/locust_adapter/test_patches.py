@@ -148,7 +148,7 @@ ASSIGNED = {
 NAMESAKES = {
     *("call.request", "caught.__class__", "impacts[-1].stop", "injection.wait", "last.request", "ledger.read"),
     *("log.unhandled_greenlet_exception", "one.delete", "one.read", "outcome.request", "records.run"),
-    *("registration.run", "base.__init_subclass__", "cls.__init__", "module.__getattr__"),
+    *("registration.run", "base.__init_subclass__", "cls.__init__", "module.__getattr__", "process.on_start"),
 }
 SCRIPT = """
 import __main__, colorsys, contextlib, functools, locust, posix, swarmproof, traceback

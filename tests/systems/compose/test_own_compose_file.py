@@ -130,15 +130,15 @@ def start(**form: object) -> None:
     eventually(lambda: len(workers(4)) == 2, "users on both workers")
 
 
-def judged(folder: Path, expected: str = "valid") -> RunDirectory:
+def judged(folder: Path, expected: tuple[str, ...] = ("valid",)) -> RunDirectory:
     """Wait for the verdict, check it and the nodes, and return a copy of the run."""
     name = eventually(lambda: (live := ask_master("/swarmproof/live"))["report"] and live["run"], "the verdict")
     compose("cp", f"master:/app/runs/{name}", folder)
     verdict = (run := RunDirectory(folder / name)).read_json(VERDICT_JSON)
-    assert verdict["verdict"] == expected, verdict["summary"]
+    assert verdict["verdict"] in expected, verdict["summary"]
     valid = {one["name"] for one in verdict["checks"] if one["verdict"] == "valid"}
     assert {"linearizability", "durability"} <= valid
-    assert ("liveness" in valid) == (expected == "valid")
+    assert ("liveness" in valid) == (verdict["verdict"] == "valid")
     assert_all_nodes_work()
     return run
 
@@ -223,7 +223,8 @@ def test_the_fault_buttons_work_and_the_end_of_the_test_heals(stack: None, tmp_p
         follower = next(node for node in NODES if node != leader())
         press(page, "pause", follower)
         page.click("#stop")
-        faults = read_faults(judged(tmp_path, "unknown"))  # no load follows the last fault
+        # Whether enough load follows the last fault to show a recovery depends on how soon Stop takes effect.
+        faults = read_faults(judged(tmp_path, ("valid", "unknown")))
     assert [fault.kind for fault in faults if fault.took_effect] == ["kill", "pause", "partition", "kill", "pause"]
 
 

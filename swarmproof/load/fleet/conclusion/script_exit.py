@@ -16,8 +16,8 @@ import gevent
 from locust.runners import WorkerRunner
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
-from swarmproof.load.fleet.recording.script_endings import note_quit
-from swarmproof.load.fleet.recording.script_exceptions import is_ours
+from swarmproof.load.fleet.observing.script_endings import note_quit
+from swarmproof.load.fleet.observing.script_exceptions import is_ours
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
 from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit

@@ -7,7 +7,7 @@ from typing import Any, Final, NotRequired, TypedDict
 import gevent
 from locust.exception import RPCError
 
-from swarmproof.load.fleet.recording.user_census import UserCensus
+from swarmproof.load.fleet.observing.user_census import UserCensus
 from swarmproof.load.locust_adapter.membership.dispatch import StartUsers, around_spawn_jobs
 from swarmproof.load.run_settings import RunSettings
 

@@ -16,7 +16,7 @@ import gevent
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.recording.background_errors import background_errors
+from swarmproof.load.fleet.observing.background_errors import background_errors
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_resets
 from swarmproof.records.histories.operations import HistoryError

@@ -13,7 +13,7 @@ import gevent
 from gevent.lock import Semaphore
 from locust.runners import STATE_CLEANUP
 
-from swarmproof.load.fleet.recording.script_endings import note_quit
+from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.locust_adapter.runners import wrap_shutdown
 from swarmproof.load.locust_adapter.visits.slots import slot_of
 from swarmproof.records.tracking.lineage import lineage

@@ -10,7 +10,7 @@ from locust.exception import StopTest
 from locust.runners import MasterRunner, Runner, WorkerRunner
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.recording.script_endings import note_quit
+from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.stop_requests import watch_stop_requests
 from swarmproof.records.measurements.evidence import TEXT_KEPT

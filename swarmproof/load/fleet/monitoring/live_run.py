@@ -10,10 +10,10 @@ from gevent.lock import RLock
 
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
+from swarmproof.load.fleet.measuring.load_info import user_errors
 from swarmproof.load.fleet.monitoring.live_charts import LiveCharts
 from swarmproof.load.fleet.monitoring.progress import recent_rate
 from swarmproof.load.fleet.monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
-from swarmproof.load.fleet.recording.load_info import user_errors
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL

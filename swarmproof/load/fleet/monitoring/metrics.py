@@ -21,9 +21,9 @@ from prometheus_client.samples import Sample
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact
 from swarmproof.core.yielding import interruptible
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.monitoring.run_files import RunFiles
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.own_options import own_option
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
 from swarmproof.records.measurements.breakers import BREAKER_FILES, read_breakers

@@ -8,7 +8,7 @@ from typing import Any, Final
 from locust.runners import MasterRunner
 
 from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
-from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered

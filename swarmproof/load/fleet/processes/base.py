@@ -23,15 +23,15 @@ from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.load_control.pauses import take_pauses_now
 from swarmproof.load.fleet.load_control.stop_from_task import StopFromTask
 from swarmproof.load.fleet.load_control.time_slices import at_once, in_turns
-from swarmproof.load.fleet.recording.background_errors import background_errors
-from swarmproof.load.fleet.recording.blocked_users import BlockedUsers
-from swarmproof.load.fleet.recording.listener_errors import listener_errors
-from swarmproof.load.fleet.recording.measured_period import set_listeners_apart
-from swarmproof.load.fleet.recording.other_clients import note_ignored_http2, record_all_requests
-from swarmproof.load.fleet.recording.pending_checks import PendingChecks
-from swarmproof.load.fleet.recording.script_endings import note_iterations, watch_logged_errors
-from swarmproof.load.fleet.recording.script_exceptions import watch_user_code
-from swarmproof.load.fleet.recording.user_records import Loading
+from swarmproof.load.fleet.measuring.measured_period import set_listeners_apart
+from swarmproof.load.fleet.measuring.user_records import Loading
+from swarmproof.load.fleet.observing.background_errors import background_errors
+from swarmproof.load.fleet.observing.blocked_users import BlockedUsers
+from swarmproof.load.fleet.observing.listener_errors import listener_errors
+from swarmproof.load.fleet.observing.other_clients import note_ignored_http2, record_all_requests
+from swarmproof.load.fleet.observing.pending_checks import PendingChecks
+from swarmproof.load.fleet.observing.script_endings import note_iterations, watch_logged_errors
+from swarmproof.load.fleet.observing.script_exceptions import watch_user_code
 from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener

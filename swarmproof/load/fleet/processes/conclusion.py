@@ -11,7 +11,7 @@ from swarmproof.load.fleet.conclusion.locust_exit import fail_on_wrong_replies
 from swarmproof.load.fleet.conclusion.script_exit import exit_status, script_exit
 from swarmproof.load.fleet.conclusion.verdict import Verdicts
 from swarmproof.load.fleet.final_reading import FinalReadPhase, begin_final_reads
-from swarmproof.load.fleet.recording.invocation import store_invocation
+from swarmproof.load.fleet.measuring.invocation import store_invocation
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory

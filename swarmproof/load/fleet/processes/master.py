@@ -27,6 +27,7 @@ from swarmproof.load.fleet.load_control.interrupts import interrupted
 from swarmproof.load.fleet.load_control.planned_times import WARM, PlannedTimes, warm_up_s
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.load_control.ramps import level_of
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.metrics import MetricsServer
 from swarmproof.load.fleet.monitoring.metrics import serve as serve_metrics
 from swarmproof.load.fleet.processes.base import RunExtension
@@ -35,7 +36,6 @@ from swarmproof.load.fleet.processes.error_reports import ErrorReports
 from swarmproof.load.fleet.processes.run_records import RunRecords
 from swarmproof.load.fleet.processes.shutdown import Shutdown
 from swarmproof.load.fleet.processes.statistics_reset import StatisticsReset
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.fleet.setups.phase import SetupPhase
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.launch import is_planned

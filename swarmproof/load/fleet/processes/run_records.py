@@ -13,14 +13,14 @@ from swarmproof.core.details import wants_details
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.profiles import profile_of
+from swarmproof.load.fleet.measuring.generator_health import Health
+from swarmproof.load.fleet.measuring.histograms import Results
+from swarmproof.load.fleet.measuring.littles_law import LittlesLaw, applies
+from swarmproof.load.fleet.measuring.load_info import describe_load, evidence_of, kernel_times
+from swarmproof.load.fleet.measuring.user_records import Loading
 from swarmproof.load.fleet.monitoring.progress import progress_line
 from swarmproof.load.fleet.processes.load_end import LoadEnd
 from swarmproof.load.fleet.processes.worker_reports import WorkerReports
-from swarmproof.load.fleet.recording.generator_health import Health
-from swarmproof.load.fleet.recording.histograms import Results
-from swarmproof.load.fleet.recording.littles_law import LittlesLaw, applies
-from swarmproof.load.fleet.recording.load_info import describe_load, evidence_of, kernel_times
-from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
 from swarmproof.records.clock import read_clock

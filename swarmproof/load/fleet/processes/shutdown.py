@@ -12,10 +12,10 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.conclusion.summary import print_summary, stream_of
 from swarmproof.load.fleet.distributed import loopback_targets
+from swarmproof.load.fleet.observing.background_errors import background_errors
+from swarmproof.load.fleet.observing.pending_checks import PendingChecks
 from swarmproof.load.fleet.processes.conclusion import Conclusion
 from swarmproof.load.fleet.processes.run_records import RunRecords
-from swarmproof.load.fleet.recording.background_errors import background_errors
-from swarmproof.load.fleet.recording.pending_checks import PendingChecks
 from swarmproof.targets.runtime.ending import handling
 from swarmproof.targets.stores.address import without_passwords
 

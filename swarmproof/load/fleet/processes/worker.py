@@ -21,10 +21,10 @@ from swarmproof.load.fleet.distributed.receipts import Receipts
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, REPORT_KEY, RESEND, USERS_START, Shipper
 from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
 from swarmproof.load.fleet.load_control.planned_times import WARM
+from swarmproof.load.fleet.measuring.generator_health import ProcessHealth
+from swarmproof.load.fleet.measuring.user_records import Loading
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.error_reports import send_to_master
-from swarmproof.load.fleet.recording.generator_health import ProcessHealth
-from swarmproof.load.fleet.recording.user_records import Loading
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import is_same_directory
 from swarmproof.load.locust_adapter.run_time import before_first_users

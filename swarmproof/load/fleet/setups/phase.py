@@ -18,8 +18,8 @@ from locust.runners import MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader
-from swarmproof.load.fleet.recording.listener_errors import listener_errors
-from swarmproof.load.fleet.recording.script_exceptions import place_of
+from swarmproof.load.fleet.observing.listener_errors import listener_errors
+from swarmproof.load.fleet.observing.script_exceptions import place_of
 from swarmproof.load.fleet.setups.registry import SETUPS, SetupCall, SetupError
 from swarmproof.load.fleet.setups.sharing import ValueSender
 from swarmproof.load.fleet.startup.launch import is_planned

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
-from swarmproof.load.fleet.recording.listener_errors import listener_errors
+from swarmproof.load.fleet.observing.listener_errors import listener_errors
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.script_output import warn_on_console
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients

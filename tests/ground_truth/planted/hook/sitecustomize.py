@@ -10,7 +10,7 @@ import os
 import sys
 from importlib.machinery import PathFinder, SourceFileLoader
 
-PACKAGES = ("swarmproof.load.fleet.recording.", "swarmproof.records.tracking.")
+PACKAGES = ("swarmproof.load.fleet.observing.", "swarmproof.load.fleet.measuring.", "swarmproof.records.tracking.")
 PLANTED = os.environ.get("PLANTED", "")
 called = set()
 

@@ -20,10 +20,10 @@ from prometheus_client import CollectorRegistry
 
 from benchmarks.web_pages.past import add_past
 from swarmproof.core import yielding
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring import metrics, page_work
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.page_work import BackgroundResults, Slices, in_slices
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.load.fleet.web.tabs import extended_stats
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.default_options import form_options

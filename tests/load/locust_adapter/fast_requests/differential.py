@@ -30,7 +30,7 @@ import urllib3
 from locust.clients import HttpSession
 from locust.env import Environment
 
-from swarmproof.load.fleet.recording.exchanges import RawExchange
+from swarmproof.load.fleet.observing.exchanges import RawExchange
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.fast_requests import session as fast_session
 from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_on

@@ -9,12 +9,12 @@ import pytest
 from locust.stats import RequestStats
 
 from swarmproof.judge import judge
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.metrics import RunCollector
-from swarmproof.load.fleet.recording.generator_health import Health
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.request_names import OTHER_NAMES
-from tests.load.fleet.recording.test_other_clients import pages
+from tests.load.fleet.observing.test_other_clients import pages
 from tests.locustfiles.runs import LocustRun, run_locust
 
 pytestmark = pytest.mark.extended

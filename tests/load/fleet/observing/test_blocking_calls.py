@@ -9,7 +9,7 @@ import gc
 from _thread import get_ident
 from time import sleep
 from greenlet import greenlet
-from swarmproof.load.fleet.recording import blocking_calls
+from swarmproof.load.fleet.observing import blocking_calls
 
 def call(depth):
     return call(depth - 1) if depth else sleep(0.0001)

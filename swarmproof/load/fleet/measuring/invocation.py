@@ -9,7 +9,7 @@ from typing import Any
 
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.judge.kinds.spelling import OWN_FLAGS
-from swarmproof.load.fleet.recording.redacted_output import secret_flags
+from swarmproof.load.fleet.measuring.redacted_output import secret_flags
 from swarmproof.load.fleet.startup.plan_options import key_of, spelled
 from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
 from swarmproof.load.own_options import is_own, is_own_name, is_planned

@@ -7,7 +7,7 @@ import pytest
 from gevent import getcurrent
 
 from swarmproof.judge import judge
-from swarmproof.load.fleet.recording.script_exceptions import on_user_error
+from swarmproof.load.fleet.observing.script_exceptions import on_user_error
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON

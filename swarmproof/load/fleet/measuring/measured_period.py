@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from swarmproof.load.fleet.recording.generator_health import HealthProbe
+from swarmproof.load.fleet.measuring.generator_health import HealthProbe
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.records.recorder import recorder
 

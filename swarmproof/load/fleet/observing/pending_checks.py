@@ -21,9 +21,9 @@ from weakref import WeakValueDictionary
 
 import gevent
 
-from swarmproof.load.fleet.recording import script_source as source
-from swarmproof.load.fleet.recording.listener_errors import listener_errors
-from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users_file
+from swarmproof.load.fleet.observing import script_source as source
+from swarmproof.load.fleet.observing.listener_errors import listener_errors
+from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users_file
 from swarmproof.load.locust_adapter.http_clients.in_flight import waiting_greenlets
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.run.load_kinds import UNFINISHED_CHECK

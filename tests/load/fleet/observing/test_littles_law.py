@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.load.fleet.recording.littles_law import LittlesLaw
+from swarmproof.load.fleet.measuring.littles_law import LittlesLaw
 from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.recorder import recorder
 from swarmproof.report.topics.generator import generator_lines

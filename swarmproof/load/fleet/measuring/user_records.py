@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
-from swarmproof.load.fleet.recording.destinations import Destinations
-from swarmproof.load.fleet.recording.failure_examples import failure_examples
-from swarmproof.load.fleet.recording.generator_health import HealthProbe
-from swarmproof.load.fleet.recording.littles_law import LittlesLaw, lanes_of
-from swarmproof.load.fleet.recording.measured_period import MeasuredPeriod
-from swarmproof.load.fleet.recording.user_census import UserCensus
+from swarmproof.load.fleet.measuring.generator_health import HealthProbe
+from swarmproof.load.fleet.measuring.littles_law import LittlesLaw, lanes_of
+from swarmproof.load.fleet.measuring.measured_period import MeasuredPeriod
+from swarmproof.load.fleet.observing.destinations import Destinations
+from swarmproof.load.fleet.observing.failure_examples import failure_examples
+from swarmproof.load.fleet.observing.user_census import UserCensus
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import Delta

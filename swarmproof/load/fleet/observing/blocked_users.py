@@ -14,8 +14,8 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.load.fleet.recording import script_objects
-from swarmproof.load.fleet.recording.script_exceptions import is_ours, is_users
+from swarmproof.load.fleet.observing import script_objects
+from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
 from swarmproof.load.locust_adapter.task_starts import task_ended_ns

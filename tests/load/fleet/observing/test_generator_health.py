@@ -6,7 +6,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.load.fleet.recording.generator_health import PROBE_EVERY_S, Health, HealthProbe
+from swarmproof.load.fleet.measuring.generator_health import PROBE_EVERY_S, Health, HealthProbe
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.recorder import recorder
 

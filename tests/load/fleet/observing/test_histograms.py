@@ -6,7 +6,7 @@ import gevent
 import numpy as np
 import pytest
 
-from swarmproof.load.fleet.recording.histograms import Results
+from swarmproof.load.fleet.measuring.histograms import Results
 from swarmproof.records.measurements.histogram import GrowingHistogram
 from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
-from swarmproof.load.fleet.recording.script_exceptions import is_ours, on_user_error, place_of
+from swarmproof.load.fleet.observing.script_exceptions import is_ours, on_user_error, place_of
 from swarmproof.load.locust_adapter.frames import is_locusts
 from swarmproof.load.locust_adapter.listeners import ENDINGS, report_listener_errors
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors, message_of

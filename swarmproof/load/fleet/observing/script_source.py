@@ -19,7 +19,7 @@ from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any, Final
 
 from swarmproof.core.portable.text import site_folders
-from swarmproof.load.fleet.recording.script_exceptions import is_users_file
+from swarmproof.load.fleet.observing.script_exceptions import is_users_file
 
 #: The value of an expression that only running it would show.
 UNRESOLVED: Final = object()

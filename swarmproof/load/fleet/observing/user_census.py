@@ -14,10 +14,10 @@ from locust.exception import StopTest, StopUser
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.load_control.profiles import profile_of
-from swarmproof.load.fleet.recording.pending_checks import has_pending_check
-from swarmproof.load.fleet.recording.script_endings import is_error
-from swarmproof.load.fleet.recording.script_exceptions import is_users
-from swarmproof.load.fleet.recording.script_objects import attribute_of
+from swarmproof.load.fleet.observing.pending_checks import has_pending_check
+from swarmproof.load.fleet.observing.script_endings import is_error
+from swarmproof.load.fleet.observing.script_exceptions import is_users
+from swarmproof.load.fleet.observing.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded

@@ -14,7 +14,7 @@ from urllib3.exceptions import ProtocolError
 from swarmproof import run_plan
 from swarmproof.judge.checks import user_code
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported, unreported_failure
+from swarmproof.load.fleet.observing.raised_calls import mark_failure_reported, unreported_failure
 from swarmproof.records.measurements.evidence import CallFailure, Place
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory

@@ -22,12 +22,12 @@ from requests import Response
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.fleet.recording.blocked_users import note_activity
-from swarmproof.load.fleet.recording.exchanges import QuotedCredentials
-from swarmproof.load.fleet.recording.failure_examples import failure_examples
-from swarmproof.load.fleet.recording.name_limit import renamed_error
-from swarmproof.load.fleet.recording.raised_calls import mark_failure_reported
-from swarmproof.load.fleet.recording.script_objects import attribute_of
+from swarmproof.load.fleet.measuring.name_limit import renamed_error
+from swarmproof.load.fleet.observing.blocked_users import note_activity
+from swarmproof.load.fleet.observing.exchanges import QuotedCredentials
+from swarmproof.load.fleet.observing.failure_examples import failure_examples
+from swarmproof.load.fleet.observing.raised_calls import mark_failure_reported
+from swarmproof.load.fleet.observing.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients

@@ -7,7 +7,7 @@ from typing import Any
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.planned_times import stages_s
-from swarmproof.load.fleet.recording.generator_health import Health
+from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.startup.run_directory import scenario_of
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings

@@ -6,7 +6,7 @@ import logging
 import queue
 from typing import Any, Final
 
-from swarmproof.load.fleet.recording.script_source import is_script_file
+from swarmproof.load.fleet.observing.script_source import is_script_file
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.logs import observe_log_records

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from gevent.monkey import get_original
 
 from swarmproof.core.quick_imports import without_collections
-from swarmproof.load.fleet.recording.script_exceptions import is_users
+from swarmproof.load.fleet.observing.script_exceptions import is_users
 from swarmproof.load.locust_adapter.frames import calls_tasks
 
 #: At least two samples fall into a long stall.

@@ -8,7 +8,7 @@ import socket
 from collections import Counter
 from typing import Any, Final
 
-from swarmproof.load.fleet.recording.observers import is_observing
+from swarmproof.load.fleet.observing.observers import is_observing
 from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.run.traffic import UNIX, address_of

@@ -19,10 +19,10 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.portable.text import with_slashes
-from swarmproof.load.fleet.recording.listener_errors import listener_errors
-from swarmproof.load.fleet.recording.raised_calls import unreported_failure
-from swarmproof.load.fleet.recording.repeated_tracebacks import repeated_tracebacks
-from swarmproof.load.fleet.recording.script_exceptions import (
+from swarmproof.load.fleet.observing.listener_errors import listener_errors
+from swarmproof.load.fleet.observing.raised_calls import unreported_failure
+from swarmproof.load.fleet.observing.repeated_tracebacks import repeated_tracebacks
+from swarmproof.load.fleet.observing.script_exceptions import (
     ScriptException,
     is_ours,
     is_users,

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
-from swarmproof.load.fleet.recording.script_exceptions import place_of
+from swarmproof.load.fleet.observing.script_exceptions import place_of
 from swarmproof.load.fleet.startup.script_output import SCRIPT_HANDLER
 from swarmproof.load.locust_adapter.runtime.exceptions import filter_greenlet_tracebacks
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt

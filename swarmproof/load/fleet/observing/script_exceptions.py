@@ -19,9 +19,9 @@ from locust import TaskSet, User
 
 from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.fleet.recording.failure_examples import failure_examples
-from swarmproof.load.fleet.recording.raised_calls import note_unreported_shortage, unreported_failure
-from swarmproof.load.fleet.recording.script_objects import attribute_of, ready_ns
+from swarmproof.load.fleet.observing.failure_examples import failure_examples
+from swarmproof.load.fleet.observing.raised_calls import note_unreported_shortage, unreported_failure
+from swarmproof.load.fleet.observing.script_objects import attribute_of, ready_ns
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors, message_of
 from swarmproof.load.locust_adapter.users import wrap_script_method

@@ -17,7 +17,7 @@ from locust.env import Environment
 from requests import Response
 
 from swarmproof.judge import judge
-from swarmproof.load.fleet.recording.other_clients import OthersRequests, record_all_requests
+from swarmproof.load.fleet.observing.other_clients import OthersRequests, record_all_requests
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
