@@ -17,6 +17,7 @@ from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
+from swarmproof.records.loads.resolution import ends_before
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
@@ -128,6 +129,7 @@ def _covers(limit: Limit, row: Row, change: Change, contents: Contents) -> bool:
 
 def _unasked(contents: Contents, decision: Decision) -> Iterator[str]:
     if contents.info.targets and not injected(contents):
-        yield "to test the recovery, inject a fault, or let `swarmproof explore` choose some"
+        has_end = ends_before(contents.info.load.profile, math.inf)  # `explore` refuses stages that end too early
+        yield "to test the recovery, inject a fault" + ("" if has_end else ", or let `swarmproof explore` choose some")
     elif injected(contents) and decision.answers[DATA].value is Value.NOT_ASKED:
         yield "if the system stores data, add a Ledger to check that none is lost"
