@@ -22,6 +22,8 @@ from tests.support.real_runs import RealRun
 HERE = Path(__file__).parent
 SERVER = ROOT / "tests/load/timing/arrival_server.py"
 CHECKS = {"Stock.browse", "check_in_greenlet", "Custom.on_stop"}
+#: These modules make the examples of failures, which no check reads. The asserts must still be found.
+EXAMPLES = (".failure_examples:", ".exchanges:")
 #: The command and the number of workers.
 WAYS = {"locust": ("locust", 0), "run": ("run", 0), "worker": ("locust", 1)}
 
@@ -55,20 +57,19 @@ def run_with(planted: str, way: str, folder: Path, cap_s: float = 120) -> tuple[
         except AssertionError:
             return Outcome.HUNG, set()
         called = set(calls.read_text().split())
-        return _outcome(run, planted in called), called
+        return _outcome(run, is_excused=planted not in called or any(part in planted for part in EXAMPLES)), called
 
 
-def _outcome(run: RealRun, was_raised: bool) -> Outcome:
+def _outcome(run: RealRun, *, is_excused: bool) -> Outcome:
     if not (code := run.main.popen.returncode):
         return Outcome.PASSED
+    if run.directory.path.is_dir() and INTERNAL_ERROR in {one.kind for one in read_observations(run.directory)}:
+        return Outcome.INTERNAL_ERROR
     if not (run.folder / "log").stat().st_size and not run.read_json("verdict.json"):
         return Outcome.NO_START
-    if INTERNAL_ERROR in {one.kind for one in read_observations(run.directory)}:
-        return Outcome.INTERNAL_ERROR
     if code == EXIT_HARNESS:
         return Outcome.HARNESS_ERROR
     found = {error.task for error in read_run_info(run.directory).load.user_errors if error.is_check}
-    is_excused = not was_raised or "cannot make an example" in run.main.log()
     return Outcome.UNAFFECTED if code == EXIT_INVALID and found == CHECKS and is_excused else Outcome.LOST
 
 

@@ -38,10 +38,13 @@ class ErrorReports:
         self._end_load = end_load
         self._loop = gevent.get_hub().loop
         self._run: RunDirectory | None = None
+        self._is_testing = False
         #: By line. Until a test has a directory they wait here, and afterwards they keep a fleet from repeating them.
         self._errors: dict[str, InternalError] = {}
         internal_errors.on_new = self._take
         prepend_listener(environment.events.worker_report, self._on_worker_report)
+        prepend_listener(environment.events.test_start, self._on_test_start)
+        prepend_listener(environment.events.test_stopping, self._on_test_stopping)
         after_listeners(environment.events.quit, self._on_quit)
 
     def expect_test(self) -> None:
@@ -49,9 +52,15 @@ class ErrorReports:
         if self._run is not None:
             self._run, self._errors = None, {}
 
-    def write_to(self, run: RunDirectory) -> None:
+    def write_to(self, run: RunDirectory | None) -> None:
         waiting, self._run, self._errors = list(self._errors.values()), run, {}
         self._add([*waiting, *internal_errors.take()])
+
+    def _on_test_start(self, **_: Any) -> None:
+        self._is_testing = True
+
+    def _on_test_stopping(self, **_: Any) -> None:
+        self._is_testing = False
 
     def _take(self) -> None:
         self._add(internal_errors.take())
@@ -61,9 +70,12 @@ class ErrorReports:
 
     def _add(self, errors: list[InternalError]) -> None:
         for error in errors:
-            if self._errors.setdefault(error.line, error) is error and self._run is not None:
+            if self._errors.setdefault(error.line, error) is not error:
+                continue
+            if self._run is not None:
                 with suppress(OSError):  # the exit code still shows it
                     append_observation(self._run, Observation(INTERNAL_ERROR, error.line, error.text))
+            if self._is_testing:  # even if the error has kept the test from getting a directory
                 self._loop.run_callback_threadsafe(self._end_load)
 
     def _on_quit(self, exit_code: int = 0, **_: Any) -> None:

@@ -219,6 +219,7 @@ class Commander(RunExtension):
         replace(self.settings, is_recorded=needs_records(self.environment)).store(options)
         try:
             run = self._records.run = self._home.next(options) if self.settings.is_recorded else None
+            self._errors.write_to(run)
             self._conclusion.begin(run)
         except (RunDirectoryError, OSError) as error:
             self._cannot_begin(str(error))
@@ -226,7 +227,6 @@ class Commander(RunExtension):
         self._problem, self.is_pending = "", False
         if run is None:
             return False
-        self._errors.write_to(run)
         self._conclusion.prepare_final_reads(run)
         self._publish_settings(run)
         self.limits = thresholds.given(options)
@@ -350,7 +350,9 @@ class Commander(RunExtension):
             gevent.spawn(end_test, self.environment, lambda: bool(self._records.ending.stopping_ns))
 
     def _end_after_error(self) -> None:
-        if not ((ending := self._records.ending).stopping_ns or ending.has_internal_error or self._shutdown.has_begun):
+        ending = self._records.ending
+        is_ending = ending.stopping_ns or ending.has_internal_error or self._shutdown.has_begun
+        if not is_ending and needs_records(self.environment):
             ending.has_internal_error = True
             logger.error("ending the load because of an internal error")
             self._end_early()
