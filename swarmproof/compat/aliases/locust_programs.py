@@ -1,15 +1,20 @@
-"""The released entry points of the programs that `swarmproof.load.fleet.locust_with_records` has replaced."""
+"""The released entry points of the programs that `swarmproof.load.fleet.locust_with_records` has replaced,
+and the function with which they reported an internal error."""
 
 import json
 import os
 import sys
 from pathlib import Path
+from types import TracebackType
 
 from swarmproof.load.fleet.locust_with_records import prepare_planned_job, run_planned
+from swarmproof.load.fleet.observing.script_exceptions import place_of
 from swarmproof.load.fleet.startup.arguments import Question
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import InspectJob, LoadJob, PlanContext, ReadJob, RolesJob
 from swarmproof.load.fleet.startup.settings import Settings
+from swarmproof.records.measurements.evidence import Evidence
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 
 PLANNED_LOCUST = USERS_ROLES = FINAL_READS = "swarmproof.load.fleet.locust_with_records"
 
@@ -53,3 +58,9 @@ def roles_main() -> None:
 def inspect_main() -> None:
     """Run an inspect job for the question on standard input. The argument is the result's file descriptor."""
     inspect_and_exit(InspectJob(Question(**json.load(sys.stdin)), int(sys.argv[1])))
+
+
+def observe_internal_error(evidence: Evidence, error: BaseException, tb: TracebackType | None) -> None:
+    place = place_of(error, tb)
+    text = f"swarmproof's load generator raised {place.exception} at {place.line}: {error}"
+    evidence.observe(INTERNAL_ERROR, place.line, text)

@@ -91,6 +91,7 @@ NAMES: Final[dict[str, Renamed]] = {
     },
     "load.engine.descriptors": {"raise_descriptor_limit": "core.open_files"},
     "load.fleet.measuring.load_info": {"errors_of": "report.topics.failures"},
+    "load.fleet.observing.script_exceptions": {"observe_internal_error": _PROGRAMS},
     "load.fleet.distributed.lost_workers": {"Roll": ":LostWorkers"},
     "load.fleet.monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
     "load.fleet.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),

@@ -12,6 +12,7 @@ from typing import Any
 
 from swarmproof.load.fleet.measuring.generator_health import HealthProbe
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.recorder import recorder
 
 
@@ -24,7 +25,7 @@ class MeasuredPeriod:
     def listen(self, events: Any) -> None:
         """Enclose the script's listeners, whenever it adds them. Call it after `RunTimer.install`."""
         set_listeners_apart(events)
-        after_listeners(events.test_start, lambda **_: self._probe.begin_period())
+        after_listeners(events.test_start, guarded(lambda **_: self._probe.begin_period()))
         prepend_listener(events.test_stop, lambda **_: self._probe.end_period())
 
     def end_warm_up(self) -> None:
@@ -54,6 +55,7 @@ def _before_test_stop(**_: Any) -> None:
         recorder.latency.listeners_since_ns = time.monotonic_ns()
 
 
+@guarded
 def _leave_listeners(**_: Any) -> None:
     recorder.gather()
     recorder.latency.listeners_since_ns = None

@@ -22,7 +22,9 @@ _MAX_LINES: Final = 20
 _MAX_TEXT_CHARS: Final = 500
 _PACKAGE: Final = Path(__file__).parents[3]
 #: The code that only watches the script. It raises nothing on purpose, except in `PASSING_ON`.
-_is_observing_file: Final = in_folders([_PACKAGE / "load/fleet/observing", _PACKAGE / "records/tracking"])
+_is_observing_file: Final = in_folders(
+    _PACKAGE / folder for folder in ("load/fleet/observing", "load/fleet/measuring", "records/tracking")
+)
 #: These call the script or its client, whose wrong signature or C code leaves no frame. `timed_events` parses replies.
 PASSING_ON: Final = frozenset({"covering", "stating", "reporting", "_note_end_and_stop", "timed_events"})
 
