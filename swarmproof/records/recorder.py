@@ -4,7 +4,7 @@ Before ``start`` it keeps latencies and violations in memory and has no history,
 """
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Protocol
 from weakref import WeakSet
@@ -37,6 +37,10 @@ class Recorded(float):
     """The `start_time` of a request event whose request its sender has recorded: listeners that record skip it."""
 
 
+def _log_lost_batch(error: Exception) -> None:
+    logger.error("a batch of requests could not be counted", exc_info=error)
+
+
 class Recorder:
     """All but ``operations`` and ``events`` always exist; these are None until started with a directory."""
 
@@ -59,6 +63,8 @@ class Recorder:
         self.unread = GrowingHistogram()
         #: Those who keep records in batches: `gather` has them hand on what they have.
         self.gatherers: WeakSet[Gatherer] = WeakSet()
+        #: Gets the exception of a gatherer, whose requests are then missing. A run makes it an internal error.
+        self.on_lost_batch: Callable[[Exception], None] = _log_lost_batch
         #: Whether users have had calls that go on beside their tasks, to which Little's law does not apply.
         self.has_background_calls = False
         self.warming_up = False
@@ -129,8 +135,8 @@ class Recorder:
         for gatherer in list(self.gatherers):
             try:
                 yield from gatherer.parts()
-            except Exception:  # it goes through what others may have put into Locust
-                logger.exception("a batch of requests could not be counted")
+            except Exception as error:  # it goes through what others may have put into Locust
+                self.on_lost_batch(error)
 
     def take_unread(self) -> GrowingHistogram:
         """`unread` since the last call."""

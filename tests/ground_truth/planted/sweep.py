@@ -22,8 +22,9 @@ from tests.support.real_runs import RealRun
 HERE = Path(__file__).parent
 SERVER = ROOT / "tests/load/timing/arrival_server.py"
 CHECKS = {"Stock.browse", "check_in_greenlet", "Custom.on_stop"}
-#: These modules make the examples of failures, which no check reads. The asserts must still be found.
-EXAMPLES = (".failure_examples:", ".exchanges:")
+#: These make the examples of failures and their texts in Locust's table, which no check reads. The asserts must still
+#: be found.
+EXAMPLES = (".failure_examples:", ".exchanges:", ":_fold_newest:")
 #: The command and the number of workers.
 WAYS = {"locust": ("locust", 0), "run": ("run", 0), "worker": ("locust", 1)}
 

@@ -63,19 +63,21 @@ def test_the_recorder_has_all_that_was_gathered_when_it_writes(environment: Envi
     assert LatencyStore.load(RunDirectory(tmp_path)).summary("echo").count == 3
 
 
-def test_a_batch_that_cannot_be_counted_keeps_no_other_from_it(environment: Environment, tmp_path: Path) -> None:
+def test_a_batch_that_cannot_be_counted_keeps_no_other_from_it(environment, tmp_path, monkeypatch):
     class Broken:
         def parts(self) -> Iterator[None]:
             yield
             raise ValueError("somebody else's rounding")
 
-    broken = Broken()
+    broken, errors = Broken(), []
+    monkeypatch.setattr(recorder, "on_lost_batch", errors.append)
     recorder.gatherers.add(broken)
     recorder.start(tmp_path, "worker")
     _, tally = a_tally(environment)
     add(tally, 3)
     recorder.gather()
     assert in_locusts_table(environment) == 3
+    assert [type(error) for error in errors] == [ValueError]
 
 
 def test_at_low_rates_each_is_recorded_before_the_loop_sleeps(

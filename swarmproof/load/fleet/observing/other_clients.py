@@ -31,7 +31,7 @@ from swarmproof.load.fleet.observing.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
-from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.examples.folding import FailureTexts
@@ -308,6 +308,7 @@ def _on_master_request(**event: Any) -> None:
 
 def record_all_requests(environment: Any) -> None:
     """Start recording the requests of other clients."""
+    recorder.on_lost_batch = internal_errors.add_and_log
     if isinstance(environment.runner, MasterRunner):
         environment.events.request.add_listener(_on_master_request)
     else:
