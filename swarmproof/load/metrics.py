@@ -19,6 +19,7 @@ from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.locust_adapter.http_clients.caught_responses import note_marked_failures
+from swarmproof.load.locust_adapter.runtime.internal_errors import internal_errors
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_starts import lateness_ns
 from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to_stop
@@ -109,7 +110,11 @@ class group(contextlib.ContextDecorator):
         return super().__call__(function)
 
     def __enter__(self) -> None:
-        self._blocks.setdefault(getcurrent(), []).append(_Block(self.name))
+        try:
+            self._blocks.setdefault(getcurrent(), []).append(_Block(self.name))
+        except Exception as failure:
+            internal_errors.add_if_from_observer(failure)
+            raise
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -119,7 +124,11 @@ class group(contextlib.ContextDecorator):
         block = blocks.pop()
         if not blocks:
             del self._blocks[getcurrent()]
-        block.end(error)
+        try:
+            block.end(error)
+        except Exception as failure:
+            internal_errors.add_if_from_observer(failure)
+            raise
 
 
 class _Block:

@@ -34,7 +34,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     observe_unfinished_body,
 )
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
-from swarmproof.load.locust_adapter.runtime.internal_errors import internal_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, internal_errors
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
@@ -261,7 +261,7 @@ class Recording:
         if known is not None:
             return known
         tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name, node=self.node)
-        note_request_name(life_of(getcurrent()), self.operation(name))
+        attempt(lambda: note_request_name(life_of(getcurrent()), self.operation(name)), None)
         known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
         if tally.name == self._shown(name):  # there is no end to the others
             self._tallies[name] = known

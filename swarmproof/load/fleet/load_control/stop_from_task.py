@@ -15,6 +15,7 @@ from locust.runners import STATE_CLEANUP
 
 from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.locust_adapter.runners import wrap_shutdown
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.locust_adapter.visits.slots import slot_of
 from swarmproof.records.tracking.lineage import lineage
 
@@ -33,7 +34,7 @@ class StopFromTask:
 
     def _call(self, method: Callable[[], None], *, user_returns: bool) -> None:
         users, current = self._runner.user_greenlets, gevent.getcurrent()
-        if current is self._stopping or not any(greenlet in users for greenlet in lineage(current)):
+        if current is self._stopping or not attempt(lambda: any(one in users for one in lineage(current)), False):
             method()
             return
         note_quit(sys.exception())
