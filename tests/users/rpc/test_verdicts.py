@@ -2,9 +2,11 @@
 
 import contextlib
 import json
+from collections import defaultdict
 
 import pytest
 import websocket
+from gevent import getcurrent
 from locust.env import Environment
 
 from swarmproof import JsonRpcUser, WebSocketClientUser
@@ -15,6 +17,9 @@ from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.task_runs import TaskRuns
+from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.user_life import USER_LIFE, UserLife
 from swarmproof.workloads.ledger.recording.attempts import outcome
 from swarmproof.workloads.ledger.recording.blocks import Block
 from swarmproof.workloads.ledger.recording.edits import Edit
@@ -36,6 +41,13 @@ def run(tmp_path):
     recorder.stop()
 
 
+@pytest.fixture
+def life(monkeypatch):
+    """A run gives one to each user's greenlet."""
+    state = UserLife("Guest", defaultdict(TaskRuns), UserService.unrecorded(), tasks=1)
+    monkeypatch.setitem(vars(getcurrent()), USER_LIFE, state)
+
+
 def test_methods_named_connect_and_listen_are_requests(server, run):
     with in_process(Guest, server.url) as (user, _):
         for method in ("connect", "listen", "hang up", "connect"):
@@ -50,6 +62,7 @@ def test_methods_named_connect_and_listen_are_requests(server, run):
     ("user_class", "bad_connections", "expected"),
     [(JsonRpcUser, {2}, UNKNOWN), (JsonRpcUser, {1, 2}, INVALID), (Guest, {2}, INVALID), (JsonRpcUser, (), VALID)],
 )
+@pytest.mark.usefixtures("life")
 def test_findings_on_a_connection_without_the_login_are_unknown(server, run, user_class, bad_connections, expected):
     writes, edits = (Writer(name, STATUSES, None) for name in ("writes", "edits"))
     edits.declare_edits(reads_may_be_stale=False)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from gevent import getcurrent
+from locust import User
 
 from swarmproof.judge import judge
 from swarmproof.load.fleet.observing.script_exceptions import on_user_error
@@ -107,7 +108,7 @@ def test_where_nothing_is_raised_nothing_is_said(tmp_path: Path, monkeypatch: py
     assert "user code" not in {check.name for check in verdict.checks}
 
 
-class Someone:
+class Someone(User):
     """A user of ours, as far as it matters here: `ready_ns` is when its last request had ended."""
 
     def __init__(self, ready_ns: int) -> None:
