@@ -38,6 +38,8 @@ POLL_S: Final = 0.05
 FOLDER: Final = "build/release-check"
 #: The variable that names the file in which a job notes the tests that have passed.
 PASSED_TESTS: Final = "PASSED_TESTS"
+#: The variable that names the folder in which a job notes the functions that each long test executes.
+RECORD_FUNCTIONS: Final = "RECORD_FUNCTIONS"
 
 
 class Attempt(TypedDict):

@@ -20,7 +20,7 @@ DEFAULT_FILE = "build/tests.cpu"
 FILES_LISTED = 30
 
 
-def _cpu_s() -> float:
+def used_cpu_s() -> float:
     return sum(used.ru_utime + used.ru_stime for used in map(getrusage, (RUSAGE_SELF, RUSAGE_CHILDREN)))
 
 
@@ -38,12 +38,12 @@ class CpuTimes:
         self._passed: set[str] = set()
 
     def pytest_runtest_logstart(self) -> None:
-        self._began_s = _cpu_s()
+        self._began_s = used_cpu_s()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
-        report.cpu_s = _cpu_s() - self._began_s
+        report.cpu_s = used_cpu_s() - self._began_s
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

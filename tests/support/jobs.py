@@ -13,6 +13,8 @@ MAIN = "main"
 SUITE = (MAIN,)
 LANDING = ("truth", "site", "root", "further")
 RELEASE = ("kubernetes", "containers", "soak", "stores", "extended")
+#: The jobs of the real runs that `make test-changed` chooses from.
+LONG = (*RELEASE, "further")
 #: A marker takes a test into the job of its name. The first of these that a test has decides.
 MARKERS = (*RELEASE, *LANDING)
 JOBS = (*SUITE, *MARKERS)
