@@ -19,10 +19,10 @@ from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.locust_adapter.http_clients.caught_responses import note_marked_failures
-from swarmproof.load.locust_adapter.runtime.internal_errors import internal_errors
 from swarmproof.load.locust_adapter.runtime.jobs import inherit
 from swarmproof.load.locust_adapter.task_starts import lateness_ns
 from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to_stop
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.distribution import LARGEST
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 from swarmproof.records.recorder import recorder
@@ -113,7 +113,7 @@ class group(contextlib.ContextDecorator):
         try:
             self._blocks.setdefault(getcurrent(), []).append(_Block(self.name))
         except Exception as failure:
-            internal_errors.add_if_from_observer(failure)
+            internal_errors.add_and_log(failure)
             raise
 
     def __exit__(
@@ -127,7 +127,7 @@ class group(contextlib.ContextDecorator):
         try:
             block.end(error)
         except Exception as failure:
-            internal_errors.add_if_from_observer(failure)
+            internal_errors.add_and_log(failure)
             raise
 
 

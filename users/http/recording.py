@@ -11,6 +11,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout
 from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
@@ -68,26 +69,34 @@ class HttpRecording(Recording):
         greenlet: Any = None,
     ) -> bool:
         """Add a success to its batch. False, with nothing recorded, if a listener needs Locust's event for it."""
-        if self.listeners != self.locust_alone:
-            return False
-        if self.breaker is not None:
-            self.breaker.succeeded()
         try:
-            tally, add_first_byte = self._tallies[name][0], self._first_bytes[name]
-        except KeyError:
-            tally, add_first_byte = self.tally_of(name)[0], self.first_byte_of(name)
-        tally.lengths_sum += length
-        tally.intended.append(intended_ns)
-        tally.call.append(call_ns)
-        tally.returned.append(return_ns)
-        if (life := getattr(getcurrent() if greenlet is None else greenlet, USER_LIFE, None)) is not None:
-            service = life.service
-            if return_ns - call_ns < LONG_NS and tally.operation in service.working and return_ns >= service.served_ns:
-                service.served_ns = return_ns
-            else:
-                service.note_reply(tally.operation, call_ns, return_ns)
-        add_first_byte(first_byte_ns or return_ns - call_ns)
-        return True
+            if self.listeners != self.locust_alone:
+                return False
+            if self.breaker is not None:
+                self.breaker.succeeded()
+            try:
+                tally, add_first_byte = self._tallies[name][0], self._first_bytes[name]
+            except KeyError:
+                tally, add_first_byte = self.tally_of(name)[0], self.first_byte_of(name)
+            tally.lengths_sum += length
+            tally.intended.append(intended_ns)
+            tally.call.append(call_ns)
+            tally.returned.append(return_ns)
+            if (life := getattr(getcurrent() if greenlet is None else greenlet, USER_LIFE, None)) is not None:
+                service = life.service
+                if (
+                    return_ns - call_ns < LONG_NS
+                    and tally.operation in service.working
+                    and return_ns >= service.served_ns
+                ):
+                    service.served_ns = return_ns
+                else:
+                    service.note_reply(tally.operation, call_ns, return_ns)
+            add_first_byte(first_byte_ns or return_ns - call_ns)
+            return True
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def ended(
         self,
@@ -102,19 +111,23 @@ class HttpRecording(Recording):
         extra: Mapping[str, Any] | None = None,
     ) -> None:
         """A request that its task has made something of. `times`: when it was meant to go, went, and was answered."""
-        intended_ns, call_ns, return_ns = times
-        if self.breaker is not None:
-            if failure is None:
-                self.breaker.succeeded()
-            else:
-                self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
-        if failure is not None:
-            self._note_failure(failure)
-            if not isinstance(failure, ConnectionLost | ReplyTimeout):  # a body can break off after any status
-                recorder.evidence.note_failed_status(self.operation(name), response.status_code)
-        outcome = FAILED if failure is not None else OK if response.status_code else NO_RESPONSE
-        self._record(self.operation(name), *times, outcome)
-        add_time(self._first_byte_metric(name), response.first_byte_ns)
+        try:
+            intended_ns, call_ns, return_ns = times
+            if self.breaker is not None:
+                if failure is None:
+                    self.breaker.succeeded()
+                else:
+                    self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
+            if failure is not None:
+                self._note_failure(failure)
+                if not isinstance(failure, ConnectionLost | ReplyTimeout):  # a body can break off after any status
+                    recorder.evidence.note_failed_status(self.operation(name), response.status_code)
+            outcome = FAILED if failure is not None else OK if response.status_code else NO_RESPONSE
+            self._record(self.operation(name), *times, outcome)
+            add_time(self._first_byte_metric(name), response.first_byte_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
         self._fire(
             request_type=self.request_type,
             name=name,
@@ -148,11 +161,15 @@ class HttpRecording(Recording):
         response: Any = None,
     ) -> None:
         """A request that an exception in its task ended: its check has failed, or its user is stopped."""
-        if first_byte_ns:  # otherwise it was stopped before it was sent
-            add_time(self._first_byte_metric(name), first_byte_ns)
-        call = Call()
-        intended_ns, call.call_ns, call.return_ns = times
-        call.reply = response
+        try:
+            if first_byte_ns:  # otherwise it was stopped before it was sent
+                add_time(self._first_byte_metric(name), first_byte_ns)
+            call = Call()
+            intended_ns, call.call_ns, call.return_ns = times
+            call.reply = response
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
+            raise
         self.interrupted(name, intended_ns, call, error, is_answered=is_answered)
 
     @property

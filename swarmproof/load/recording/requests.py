@@ -34,11 +34,11 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     observe_unfinished_body,
 )
 from swarmproof.load.locust_adapter.listeners import ENDINGS, feeds_statistics, listeners_of
-from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, internal_errors
 from swarmproof.load.recording.breakers import breaker_of
 from swarmproof.load.recording.failures import ConnectFailed, RequestFailure, ScriptTimeout, UserCodeRaised
 from swarmproof.load.recording.statistics import Statistics, Tally, statistics_of
 from swarmproof.load.timing.pace import end_wait
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
@@ -103,6 +103,7 @@ class Recording:
     #: Returns the failure to show instead of a request's, for a client that has advice to add.
     explain: Callable[[RequestFailure], RequestFailure] | None = None
 
+    @bookkeeping
     def __init__(
         self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]], class_name: str = ""
     ) -> None:
@@ -123,6 +124,7 @@ class Recording:
         self.known_service = _NO_SERVICE
 
     @staticmethod
+    @bookkeeping
     def of_user(user: Any, request_type: str, url: str) -> "Recording":
         recording = Recording(user.environment, request_type, url, user.context, type(user).__name__)
         recording.user = user
@@ -131,15 +133,20 @@ class Recording:
     @property
     def service(self) -> UserService:
         """That of the user, which gets one only when it starts."""
-        if self.known_service is not _NO_SERVICE:
-            return self.known_service
-        greenlet = getattr(self.user, "greenlet", None)
-        life = life_of(getcurrent() if self.user is None else greenlet)
-        service = _UNRECORDED if life is None else life.service
-        if greenlet is not None:
-            self.known_service = service
-        return service
+        try:
+            if self.known_service is not _NO_SERVICE:
+                return self.known_service
+            greenlet = getattr(self.user, "greenlet", None)
+            life = life_of(getcurrent() if self.user is None else greenlet)
+            service = _UNRECORDED if life is None else life.service
+            if greenlet is not None:
+                self.known_service = service
+            return service
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
+    @bookkeeping
     def use_node(self, address: str) -> None:
         """Count the following requests for this node. Each node has separate tallies, so a request costs no more."""
         if address != self.node:
@@ -184,22 +191,27 @@ class Recording:
 
         If not, the call must end in `succeeded`, `failed` or `cancelled`.
         """
-        if self.breaker is None or not self.breaker.refuses():
-            return False
-        operation, now_ns = UNNAMED if name is None else self.operation(name), monotonic_ns()
-        recorder.latency.record_refused(operation, now_ns)
-        note_loss(getcurrent(), now_ns)
-        if operation and (life := life_of(getcurrent())):
-            life.note_failed_request(operation)
-            self._note_interruption(operation, now_ns, now_ns)
-        else:  # a user whose calls are refused is not idle
-            fail_task()
-            self.service.note_activity(now_ns)
-        if log := OBSERVERS.get(getcurrent()):
-            method = self.request_type.upper()
-            log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)
-        return True
+        try:
+            if self.breaker is None or not self.breaker.refuses():
+                return False
+            operation, now_ns = UNNAMED if name is None else self.operation(name), monotonic_ns()
+            recorder.latency.record_refused(operation, now_ns)
+            note_loss(getcurrent(), now_ns)
+            if operation and (life := life_of(getcurrent())):
+                life.note_failed_request(operation)
+                self._note_interruption(operation, now_ns, now_ns)
+            else:  # a user whose calls are refused is not idle
+                fail_task()
+                self.service.note_activity(now_ns)
+            if log := OBSERVERS.get(getcurrent()):
+                method = self.request_type.upper()
+                log.end(log.add(CallOutcome(Kind.EVENT, method, "", only_reads=method in READING)), Delivery.NOT_SENT)
+            return True
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
+    @bookkeeping
     def in_role(self, role: Role) -> "Recording":
         """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""
         recording = copy.copy(self)
@@ -212,12 +224,17 @@ class Recording:
 
     def connection_attempt(self, began_ns: int, ended_ns: int, failure: RequestFailure | None = None) -> None:
         """Record an attempt to connect. It has its own row, and is not a request."""
-        attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
+        try:
+            attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
         if failure is None:
             attempts.succeeded(CONNECT, began_ns, began_ns, ended_ns)
         else:
             attempts.failed(CONNECT, began_ns, began_ns, ended_ns, failure)
 
+    @bookkeeping
     def abandon_connection(self, needed_ns: int, began_ns: int) -> None:
         """Record that the user was stopped while its task waited for a connection, before any request."""
         attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
@@ -231,9 +248,13 @@ class Recording:
 
     def operation(self, name: str) -> str:
         """What the histograms call it: "envelope echo"."""
-        if name in self._tallies:
-            return self._tallies[name][0].operation
-        return recorder.names.operation(self.request_type, self._shown(name), self.others)
+        try:
+            if name in self._tallies:
+                return self._tallies[name][0].operation
+            return recorder.names.operation(self.request_type, self._shown(name), self.others)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _row(self, name: str) -> tuple[str, str, str]:
         """Return the operation, type and name under which something is about to be counted, and record its role."""
@@ -251,46 +272,56 @@ class Recording:
         """Where this environment's requests are counted in batches."""
         return statistics_of(self._environment)
 
+    @bookkeeping
     def tally(self, name: str, length: int) -> Tally:
         """The batch of operation `name` with responses of this size."""
         return self.statistics.tally(*self._row(name), length, class_name=self.class_name, node=self.node)
 
     def tally_of(self, name: str) -> Any:
         """The batch of operation `name`, and what adds to it: when a request was meant to go, went, was answered."""
-        known = self._tallies.get(name)
-        if known is not None:
+        try:
+            known = self._tallies.get(name)
+            if known is not None:
+                return known
+            tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name, node=self.node)
+            note_request_name(life_of(getcurrent()), self.operation(name))
+            known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
+            if tally.name == self._shown(name):  # there is no end to the others
+                self._tallies[name] = known
             return known
-        tally = self.statistics.tally(*self._row(name), 0, singly=True, class_name=self.class_name, node=self.node)
-        attempt(lambda: note_request_name(life_of(getcurrent()), self.operation(name)), None)
-        known = (tally, tally.intended.append, tally.call.append, tally.returned.append)
-        if tally.name == self._shown(name):  # there is no end to the others
-            self._tallies[name] = known
-        return known
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def succeeded(  # noqa: PLR0917 - calls with keywords are slower
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None
     ) -> None:
         """A request that was answered as it should be."""
-        if self.listeners == self.locust_alone:
-            if return_ns - call_ns < LONG_NS and name in self._working:
-                tally = self._working[name]
-                self.known_service.served_ns = return_ns
-            else:
-                tally = self._note_batched(name, call_ns, return_ns)
-            if length:
-                tally.lengths_sum += length
-            tally.intended.append(intended_ns)
-            tally.call.append(call_ns)
-            tally.returned.append(return_ns)
-            return
-        if self.breaker is not None:
-            self.breaker.succeeded()
-        self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
-        if self.node:
-            self._count_for_node(OK)
+        try:
+            if self.listeners == self.locust_alone:
+                if return_ns - call_ns < LONG_NS and name in self._working:
+                    tally = self._working[name]
+                    self.known_service.served_ns = return_ns
+                else:
+                    tally = self._note_batched(name, call_ns, return_ns)
+                if length:
+                    tally.lengths_sum += length
+                tally.intended.append(intended_ns)
+                tally.call.append(call_ns)
+                tally.returned.append(return_ns)
+                return
+            if self.breaker is not None:
+                self.breaker.succeeded()
+            self._record(self._row(name)[0], intended_ns, call_ns, return_ns, OK)
+            if self.node:
+                self._count_for_node(OK)
+            shown = self._shown(name)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
         self._fire(
             request_type=self.request_type,
-            name=self._shown(name),
+            name=shown,
             response_time=(return_ns - intended_ns) / NS_PER_MS,
             response_length=length,
             response=response,
@@ -328,38 +359,27 @@ class Recording:
         `caller`: who asked the circuit breaker, if not the current greenlet.
         """
         try:
-            self._count_failure(name, intended_ns, call_ns, return_ns, failure, unknown, caller)
+            if isinstance(failure, UserCodeRaised):
+                self._tell_user_error(failure)
+                if self.breaker is not None:
+                    self.breaker.cancelled(caller)  # it says nothing of the server's health
+            elif self.breaker is not None:
+                self.breaker.failed(failure.text, caller)
+            self._note_failure(failure)
+            if getattr(failure, "is_overload", False):  # a script's client may pass any exception
+                recorder.evidence.note_overload(self.operation(name), return_ns)
+            outcome = UNKNOWN if unknown else FAILED
+            if self.node and call_ns and not isinstance(failure, ConnectFailed):
+                self._count_for_node(outcome)
+            call_ns = call_ns or intended_ns
+            self._record(self._row(name)[0], intended_ns, call_ns, return_ns, outcome)
+            shown = self._shown(name)
         except Exception as error:
-            internal_errors.add_if_from_observer(error)
+            internal_errors.add_and_log(error)
             raise
-
-    def _count_failure(  # noqa: PLR0917
-        self,
-        name: str,
-        intended_ns: int,
-        call_ns: int,
-        return_ns: int,
-        failure: RequestFailure,
-        unknown: bool,
-        caller: object,
-    ) -> None:
-        if isinstance(failure, UserCodeRaised):
-            self._tell_user_error(failure)
-            if self.breaker is not None:
-                self.breaker.cancelled(caller)  # it says nothing of the server's health
-        elif self.breaker is not None:
-            self.breaker.failed(failure.text, caller)
-        self._note_failure(failure)
-        if getattr(failure, "is_overload", False):  # a script's client may pass any exception
-            recorder.evidence.note_overload(self.operation(name), return_ns)
-        outcome = UNKNOWN if unknown else FAILED
-        if self.node and call_ns and not isinstance(failure, ConnectFailed):
-            self._count_for_node(outcome)
-        call_ns = call_ns or intended_ns
-        self._record(self._row(name)[0], intended_ns, call_ns, return_ns, outcome)
         self._fire(
             request_type=self.request_type,
-            name=self._shown(name),
+            name=shown,
             response_time=(return_ns - intended_ns) / NS_PER_MS,
             response_length=0,
             response=None,
@@ -369,6 +389,7 @@ class Recording:
             url=self._url,
         )
 
+    @bookkeeping
     def turn_into_failure(self, name: str, return_ns: int, failure: Exception) -> None:
         """Turn a request that was counted as a success into a failure. Locust's event is not fired again."""
         self.statistics.flush()  # the success may still be in a batch
@@ -378,6 +399,7 @@ class Recording:
             self._environment.stats, self.request_type, name, return_ns, failure, class_name=self.class_name
         )
 
+    @bookkeeping
     def cancelled(self, name: str, intended_ns: int, *, call_ns: int = 0, caller: object = None) -> None:
         """A request whose user was stopped before it ended; `call_ns` if it had been sent."""
         if self.breaker is not None:
@@ -405,19 +427,24 @@ class Recording:
 
         `call_ns`: when it was sent first, if `call` does not know.
         """
-        internal_errors.add_if_from_observer(error)
-        call_ns = call_ns or call.call_ns
-        if isinstance(error, Timeout) and not is_answered:
-            self.failed(name, intended_ns, call_ns, end_wait(), ScriptTimeout())
-        elif ends_a_user(error):
-            if getattr(error, "was_in_body", False):
-                observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
-            self.cancelled(name, intended_ns, call_ns=call_ns)
-        else:
-            return_ns = call.return_ns or monotonic_ns()
-            failure = UserCodeRaised(error, is_told=True)
-            failure.received = call.reply if is_answered else None
-            self.failed(name, intended_ns, call_ns, return_ns, failure)
+        try:
+            call_ns = call_ns or call.call_ns
+            failure: RequestFailure
+            if isinstance(error, Timeout) and not is_answered:
+                return_ns, failure = end_wait(), ScriptTimeout()
+            elif ends_a_user(error):
+                if getattr(error, "was_in_body", False):
+                    observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
+                self.cancelled(name, intended_ns, call_ns=call_ns)
+                return
+            else:
+                return_ns = call.return_ns or monotonic_ns()
+                failure = UserCodeRaised(error, is_told=True)
+                failure.received = call.reply if is_answered else None
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
+            raise
+        self.failed(name, intended_ns, call_ns, return_ns, failure)  # it calls the script's `context`
 
     @staticmethod
     def _note_failure(failure: Exception) -> None:
@@ -432,28 +459,43 @@ class Recording:
             user, error = getattr(self._context, "__self__", None), failure.error
             self._environment.events.user_error.fire(user_instance=user, exception=error, tb=error.__traceback__)
 
+    @bookkeeping
     def resends(self, name: str, failure: BaseException) -> None:
         """Report that the client repeats a request after this failure, which is then in no statistics."""
         observe_resend(self.operation(name), f"an attempt failed ({failure})")
 
     def goes_one_way(self, name: str, return_ns: int = 0) -> None:
         """Count a send that expects no reply, so that its success and its time are not taken for a reply's."""
-        self._one_way_ns = return_ns
-        recorder.evidence.sends[self.operation(name)][(return_ns or monotonic_ns()) // NS_PER_S] += 1
+        try:
+            self._one_way_ns = return_ns
+            recorder.evidence.sends[self.operation(name)][(return_ns or monotonic_ns()) // NS_PER_S] += 1
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def note_listening(self, topic: str | None = None) -> None:
         """A user waits for pushes, so that the verdict can say if none came."""
-        self._row(LISTEN)
-        self.service.listen(monotonic_ns(), topic)
+        try:
+            self._row(LISTEN)
+            self.service.listen(monotonic_ns(), topic)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
+    @bookkeeping
     def stop_listening(self, names: Iterable[str] | None = None, topic: str | None = None) -> None:
         """The script expects no more pushes in these rows, or in any, until it listens to `topic` again."""
         self.service.stop_listening(monotonic_ns(), None if names is None else list(map(self.operation, names)), topic)
 
     def note_unchecked(self, name: str) -> None:
         """A reply to this operation was accepted without a look at its content."""
-        recorder.evidence.unchecked.add(self.operation(name))
+        try:
+            recorder.evidence.unchecked.add(self.operation(name))
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
+    @bookkeeping
     def violation(
         self,
         kind: str,
@@ -480,6 +522,7 @@ class Recording:
             got=got,
         )
 
+    @bookkeeping
     def stray(self, stray: Stray) -> None:
         """Something that belongs to no request of its own: an error in Locust's table, so that its exit code tells.
 

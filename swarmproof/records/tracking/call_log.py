@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from greenlet import getcurrent
 
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.call_outcomes import (
     ANSWERED,
     HTTP,
@@ -110,34 +111,48 @@ class CallLog:
 
     def add(self, call: CallOutcome) -> CallOutcome:
         """Add an attempt that begins, and return it."""
-        call.in_block, self.last = self.in_block, call
-        self.calls.append(call)
-        if not self.in_block:
-            del self.calls[:-_HOPS_SEARCHED]
-        if not call.only_reads:
-            for listener in LISTENERS.get(_BEGUN, ()):
-                listener(call)
-        return call
+        try:
+            call.in_block, self.last = self.in_block, call
+            self.calls.append(call)
+            if not self.in_block:
+                del self.calls[:-_HOPS_SEARCHED]
+            if not call.only_reads:
+                for listener in LISTENERS.get(_BEGUN, ()):
+                    listener(call)
+            return call
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def begin_http(self, method: str, url: str, *headers: object, name: str = "", body: object = b"") -> CallOutcome:
         """Add an HTTP request. It is unanswered until stated otherwise. Its body may also follow, with `add_part`."""
-        data = body if type(body) is bytes else _bytes_of(body)
-        is_searched = headers and (self.in_block or WATCHED)
-        rest = ("%s\n" * len(headers) % headers).encode("utf-8", "replace") + data if is_searched else data
-        return self.begin_encoded(method.upper(), url, name or self.name, data, rest)
+        try:
+            data = body if type(body) is bytes else _bytes_of(body)
+            is_searched = headers and (self.in_block or WATCHED)
+            rest = ("%s\n" * len(headers) % headers).encode("utf-8", "replace") + data if is_searched else data
+            return self.begin_encoded(method.upper(), url, name or self.name, data, rest)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def begin_encoded(self, method: str, url: str, name: str, body: bytes, message: bytes) -> CallOutcome:
         """As `begin_http`, for a method in upper case. `message` has the body, and the headers that are known."""
-        path, query = split_url(url)
-        call = CallOutcome(HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING)
-        if self._redirected:
-            self._link_to_redirect(call)
-        self.add(call)
-        if WATCHED:
-            self._search(call, url.encode("utf-8", "replace") + b"\n" + message)
-        elif self.in_block:
-            self.examine(call, url.encode("utf-8", "replace") + b"\n" + message)
-        return call
+        try:
+            path, query = split_url(url)
+            call = CallOutcome(
+                HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING
+            )
+            if self._redirected:
+                self._link_to_redirect(call)
+            self.add(call)
+            if WATCHED:
+                self._search(call, url.encode("utf-8", "replace") + b"\n" + message)
+            elif self.in_block:
+                self.examine(call, url.encode("utf-8", "replace") + b"\n" + message)
+            return call
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _link_to_redirect(self, call: CallOutcome) -> None:
         for hop in self._redirected:
@@ -147,10 +162,14 @@ class CallLog:
 
     def add_part(self, call: CallOutcome, data: object, *, is_body: bool = False) -> None:
         """Note a part of a request. Streams are left unread."""
-        if part := data if type(data) is bytes else _bytes_of(data):
-            if is_body:
-                call.request += part[: MAX_BODY_BYTES - len(call.request)]
-            self._search(call, part)
+        try:
+            if part := data if type(data) is bytes else _bytes_of(data):
+                if is_body:
+                    call.request += part[: MAX_BODY_BYTES - len(call.request)]
+                self._search(call, part)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _search(self, call: CallOutcome, part: bytes) -> None:
         self.examine(call, part)
@@ -160,28 +179,40 @@ class CallLog:
 
     def end(self, call: CallOutcome, delivery: Delivery = Delivery.UNANSWERED) -> None:
         """End an attempt, unless it has ended."""
-        if not call.ended_ns:
-            call.delivery, call.ended_ns = delivery, monotonic_ns()
-            if delivery is Delivery.NOT_SENT:
-                call.sent_ns = 0
-            _publish_end(call)
+        try:
+            if not call.ended_ns:
+                call.delivery, call.ended_ns = delivery, monotonic_ns()
+                if delivery is Delivery.NOT_SENT:
+                    call.sent_ns = 0
+                _publish_end(call)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def end_http(self, call: CallOutcome, status: int, location: str = "") -> None:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
-        call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
-        call.delivery = ANSWERED
-        if status in REPEATING and call not in self._redirected:
-            self._redirected = (*self._redirected[-_HOPS_SEARCHED:], call)
-        if not call.ended_ns:
-            call.ended_ns = monotonic_ns()
-            if _ENDED in LISTENERS:
-                _publish_end(call)
+        try:
+            call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
+            call.delivery = ANSWERED
+            if status in REPEATING and call not in self._redirected:
+                self._redirected = (*self._redirected[-_HOPS_SEARCHED:], call)
+            if not call.ended_ns:
+                call.ended_ns = monotonic_ns()
+                if _ENDED in LISTENERS:
+                    _publish_end(call)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def add_outcome(self, call: CallOutcome) -> None:
         """Add a complete record. A client that learns more later changes the record."""
-        body, call.request, call.is_reported = call.request, b"", True
-        self.add_part(self.add(call), body, is_body=True)
-        _publish_end(call)
+        try:
+            body, call.request, call.is_reported = call.request, b"", True
+            self.add_part(self.add(call), body, is_body=True)
+            _publish_end(call)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def since(self, earlier: CallOutcome | None) -> list[CallOutcome]:
         """Return the attempts that have begun since `earlier` was the last."""

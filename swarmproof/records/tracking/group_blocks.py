@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.stream_life import last_data_ns
 
 #: The attribute of a greenlet that has the clocks of the blocks which it works for.
@@ -27,23 +28,39 @@ class BlockClock:
 
     def note_wait(self) -> None:
         """The current greenlet begins to wait for a due time."""
-        self._sending.discard(getcurrent())
-        self._waiting.add(getcurrent())
-        self._update()
+        try:
+            self._sending.discard(getcurrent())
+            self._waiting.add(getcurrent())
+            self._update()
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def note_wait_end(self) -> None:
-        self._waiting.discard(getcurrent())
-        self._update()
+        try:
+            self._waiting.discard(getcurrent())
+            self._update()
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def note_request(self, due_ns: int) -> None:
         """The current greenlet sends a request. If that was due before the block began, so was the block."""
-        self._due_ns = min(self._due_ns, due_ns)
-        self._sending.add(getcurrent())
-        self._update()
+        try:
+            self._due_ns = min(self._due_ns, due_ns)
+            self._sending.add(getcurrent())
+            self._update()
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def note_reply(self) -> None:
-        self._sending.discard(getcurrent())
-        self._update()
+        try:
+            self._sending.discard(getcurrent())
+            self._update()
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _update(self) -> None:
         # While one greenlet waits for the server, the wait of another must not hide that time.

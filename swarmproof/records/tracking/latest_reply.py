@@ -8,6 +8,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records.internal_errors import internal_errors
+
 #: Each holds one reply in memory.
 _MAX_FOLLOWED: Final = 8
 
@@ -50,9 +52,13 @@ class LatestReply:
         return KeptReply(*fields) if fields else None
 
     def _keep_for_followed(self, fields: tuple[Any, ...]) -> None:
-        self._latest.append(fields)
-        if fields[0] in self._followed:
-            self._followed[fields[0]] = fields
+        try:
+            self._latest.append(fields)
+            if fields[0] in self._followed:
+                self._followed[fields[0]] = fields
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
 
 LATEST_REPLY: Final = LatestReply()

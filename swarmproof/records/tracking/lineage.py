@@ -3,6 +3,8 @@
 from collections.abc import Iterator
 from typing import Any, Final
 
+from swarmproof.records.internal_errors import internal_errors
+
 #: How far the chain of spawning greenlets is followed from a request to its user.
 _ANCESTORS: Final = 4
 
@@ -18,8 +20,12 @@ def lineage(greenlet: Any) -> Iterator[Any]:
 
 def note_failure(greenlet: Any, at_ns: int) -> None:
     """Note a failed request of this greenlet, for the groups that it or its spawners have open."""
-    for one in lineage(greenlet):
-        one.last_failure_ns = at_ns
+    try:
+        for one in lineage(greenlet):
+            one.last_failure_ns = at_ns
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def last_failure_ns(greenlet: Any) -> int:

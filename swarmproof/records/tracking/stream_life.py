@@ -35,6 +35,7 @@ from weakref import ref
 from greenlet import GreenletExit, getcurrent
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.metrics import TIME, Series
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, HEARTBEAT, SHORT_NS, STOPPED
@@ -170,35 +171,39 @@ class StreamLife:
     )
 
     def __init__(self, operation: str, due_ns: int, head_ns: int, service: UserService | None = None) -> None:
-        self._name = streams.name(operation)
-        self._first, self._gaps = self._name.first, self._name.gaps
-        self._due_ns = due_ns
-        #: When data last arrived.
-        self.last_ns = self._since_ns = self._listens_ns = head_ns
-        #: The latest event, and the first of those that have followed each other closely up to it.
-        self._event_ns = self._steady_ns = 0
-        self._heartbeat_ns = 0
-        #: For how long the client has taken no data, which it leaves out of the times of events.
-        self.held_ns = 0
-        #: Whether the script may still fail the request. The client then calls `end_block`.
-        self.is_in_block = self._is_left = False
-        #: Whether the script seems done with it, although it could read on.
-        self.is_set_aside = False
-        #: Since when an event has been arriving. If it never ends, its bytes were no progress.
-        self.partial_since_ns = 0
-        self._has_data = self._expects_events = False
-        self._interrupted: tuple[int, str] | None = None
-        #: Whether the script is waiting for it. Silence that nobody waits through is no stall.
-        self.is_awaited = False
-        self.is_open = True
-        greenlet: Any = getcurrent()
-        greenlet.latest_stream, self.reader = self, ref(greenlet)
-        streams.open.add(self)
-        self._service = service or (life.service if (life := life_of(greenlet)) else None)
-        #: From when on the service is told of the next data, or of the next event.
-        self._note_ns = 0
-        if self._service is not None:
-            self._service.read_stream(operation, self, head_ns)
+        try:
+            self._name = streams.name(operation)
+            self._first, self._gaps = self._name.first, self._name.gaps
+            self._due_ns = due_ns
+            #: When data last arrived.
+            self.last_ns = self._since_ns = self._listens_ns = head_ns
+            #: The latest event, and the first of those that have followed each other closely up to it.
+            self._event_ns = self._steady_ns = 0
+            self._heartbeat_ns = 0
+            #: For how long the client has taken no data, which it leaves out of the times of events.
+            self.held_ns = 0
+            #: Whether the script may still fail the request. The client then calls `end_block`.
+            self.is_in_block = self._is_left = False
+            #: Whether the script seems done with it, although it could read on.
+            self.is_set_aside = False
+            #: Since when an event has been arriving. If it never ends, its bytes were no progress.
+            self.partial_since_ns = 0
+            self._has_data = self._expects_events = False
+            self._interrupted: tuple[int, str] | None = None
+            #: Whether the script is waiting for it. Silence that nobody waits through is no stall.
+            self.is_awaited = False
+            self.is_open = True
+            greenlet: Any = getcurrent()
+            greenlet.latest_stream, self.reader = self, ref(greenlet)
+            streams.open.add(self)
+            self._service = service or (life.service if (life := life_of(greenlet)) else None)
+            #: From when on the service is told of the next data, or of the next event.
+            self._note_ns = 0
+            if self._service is not None:
+                self._service.read_stream(operation, self, head_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _serve(self, at_ns: int) -> None:
         if self._service is not None and self.is_open:
@@ -206,30 +211,38 @@ class StreamLife:
 
     def progress(self, now_ns: int) -> None:
         """Data has arrived."""
-        waited_ns, name = now_ns - self._since_ns, self._name
-        self.last_ns = self._since_ns = now_ns
-        if not self._expects_events and now_ns > self._note_ns:
-            self._note_ns = now_ns + _NOTE_EVERY_NS
-            self._serve(now_ns)
-        if waited_ns < SHORT_NS and now_ns < name.until_ns and self._has_data:
-            name.waited_ns += waited_ns
-        elif not self.is_open:
-            return
-        elif waited_ns < SHORT_NS and self._has_data:
-            name.hand_on()
-            name.waited_ns, name.until_ns = waited_ns, (now_ns // NS_PER_S + 1) * NS_PER_S
-        else:
-            waits = recorder.evidence.streams
-            waits.add_wait(name.operation, waited_ns, now_ns, ANSWERED, is_first=not self._has_data)
-            self._has_data = True
+        try:
+            waited_ns, name = now_ns - self._since_ns, self._name
+            self.last_ns = self._since_ns = now_ns
+            if not self._expects_events and now_ns > self._note_ns:
+                self._note_ns = now_ns + _NOTE_EVERY_NS
+                self._serve(now_ns)
+            if waited_ns < SHORT_NS and now_ns < name.until_ns and self._has_data:
+                name.waited_ns += waited_ns
+            elif not self.is_open:
+                return
+            elif waited_ns < SHORT_NS and self._has_data:
+                name.hand_on()
+                name.waited_ns, name.until_ns = waited_ns, (now_ns // NS_PER_S + 1) * NS_PER_S
+            else:
+                waits = recorder.evidence.streams
+                waits.add_wait(name.operation, waited_ns, now_ns, ANSWERED, is_first=not self._has_data)
+                self._has_data = True
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def listen(self, now_ns: int) -> None:
         """The client takes data again. The time since the last data was no wait for the server."""
-        if self._service is not None and self.is_open and now_ns - self._since_ns > _NOTE_EVERY_NS:
-            self._service.leave_stream(self._name.operation, self, self._since_ns)
-            self._service.read_stream(self._name.operation, self, now_ns)
-        self._since_ns = self._listens_ns = now_ns
-        self.is_set_aside = False
+        try:
+            if self._service is not None and self.is_open and now_ns - self._since_ns > _NOTE_EVERY_NS:
+                self._service.leave_stream(self._name.operation, self, self._since_ns)
+                self._service.read_stream(self._name.operation, self, now_ns)
+            self._since_ns = self._listens_ns = now_ns
+            self.is_set_aside = False
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def postpone(self, by_ns: int, now_ns: int) -> None:
         """The script has only now sent the first message of its request, so its times begin that much later."""
@@ -244,30 +257,35 @@ class StreamLife:
 
     def event(self, arrived_ns: int) -> None:
         """A whole event had arrived at this time, however much later it was read."""
-        before_ns, self._event_ns = self._event_ns, arrived_ns
-        if arrived_ns > self._note_ns:
-            self._note_ns = arrived_ns + _NOTE_EVERY_NS
-            self._serve(arrived_ns + self.held_ns)
-        if before_ns:
-            gaps, gap_ns = self._gaps, arrived_ns - before_ns
-            if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
-                gaps.longest_ns = gap_ns
-            gaps.series.add(gap_ns)
-            if gap_ns < SHORT_NS:
-                return
-            if before_ns != self._steady_ns:
-                self._add_steady_events(before_ns)
-        else:
-            self._first.add(arrived_ns - self._due_ns)
-        self._steady_ns = arrived_ns
-        if self._name.has_heartbeats:
-            self._add_event_wait(before_ns, arrived_ns + self.held_ns, ANSWERED)
+        try:
+            before_ns, self._event_ns = self._event_ns, arrived_ns
+            if arrived_ns > self._note_ns:
+                self._note_ns = arrived_ns + _NOTE_EVERY_NS
+                self._serve(arrived_ns + self.held_ns)
+            if before_ns:
+                gaps, gap_ns = self._gaps, arrived_ns - before_ns
+                if gap_ns > gaps.longest_ns:  # noqa: PLR1730  # `_Times.add`, without its calls
+                    gaps.longest_ns = gap_ns
+                gaps.series.add(gap_ns)
+                if gap_ns < SHORT_NS:
+                    return
+                if before_ns != self._steady_ns:
+                    self._add_steady_events(before_ns)
+            else:
+                self._first.add(arrived_ns - self._due_ns)
+            self._steady_ns = arrived_ns
+            if self._name.has_heartbeats:
+                self._add_event_wait(before_ns, arrived_ns + self.held_ns, ANSWERED)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def is_flowing(self, now_ns: int) -> bool:
         """Whether it has had events, and the next one is not overdue."""
         patience_ns = overdue_after_ns(max(self._first.longest_ns, self._gaps.longest_ns))
         return self.is_open and self._event_ns > 0 and now_ns - self.held_ns - self._event_ns <= patience_ns
 
+    @bookkeeping
     def heartbeat(self, arrived_ns: int) -> None:
         """Data that belongs to no event had arrived at this time. It only shows that the connection lives."""
         self._heartbeat_ns = arrived_ns + self.held_ns
@@ -276,6 +294,7 @@ class StreamLife:
             waits = recorder.evidence.streams
             waits.add_wait(name.operation, 0, arrived_ns + self.held_ns, HEARTBEAT, is_first=False, for_event=True)
 
+    @bookkeeping
     def give_up(self, arrived_ns: int) -> None:
         """The script reads no further after the heartbeat that had arrived at this time."""
         end_ns = arrived_ns + self.held_ns
@@ -287,8 +306,12 @@ class StreamLife:
 
     def end_events(self) -> None:
         """No event followed the latest one, up to the proper end of the stream."""
-        if self._event_ns:
-            self._add_last_gap(self.last_ns)
+        try:
+            if self._event_ns:
+                self._add_last_gap(self.last_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _add_last_gap(self, end_ns: int) -> None:
         if (waited_ns := end_ns - self.held_ns - self._event_ns) >= SHORT_NS:
@@ -317,21 +340,27 @@ class StreamLife:
 
     def complete(self, arrived_ns: int) -> None:
         """It has ended properly, at this time."""
-        if self.is_open and arrived_ns > self.last_ns:
-            self.progress(arrived_ns)
-        if self._close():
-            self._name.total.add(arrived_ns - self._due_ns)
-            if self._expects_events and self._name.has_heartbeats:
-                self._add_event_wait(self._event_ns, arrived_ns, ANSWERED)
-            if self._expects_events and not self._event_ns:
-                self._first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
+        try:
+            if self.is_open and arrived_ns > self.last_ns:
+                self.progress(arrived_ns)
+            if self._close():
+                self._name.total.add(arrived_ns - self._due_ns)
+                if self._expects_events and self._name.has_heartbeats:
+                    self._add_event_wait(self._event_ns, arrived_ns, ANSWERED)
+                if self._expects_events and not self._event_ns:
+                    self._first.add_unfinished(arrived_ns - self._due_ns, arrived_ns, is_lost=True)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
+    @bookkeeping
     def cut(self, at_ns: int | None = None) -> None:
         """It broke off, timed out or broke its protocol, by default now. The client must also fail the request."""
         operation = self._name.operation
         recorder.evidence.observe(CUT_RESPONSE, operation, f"the response to {operation} was cut short")
         self.fail(at_ns)
 
+    @bookkeeping
     def fail(self, at_ns: int | None = None) -> None:
         """As `cut`, for a stream that is whole but useless."""
         note_loss(getcurrent(), monotonic_ns())
@@ -340,29 +369,37 @@ class StreamLife:
 
     def leave(self) -> None:
         """Nobody reads any more. If the script chose that, the total time ends with the last data."""
-        if not self._close():
-            return
-        now_ns, stopped_ns = monotonic_ns(), recorder.latency.stopped_ns
-        is_stopped = isinstance(sys.exception(), GreenletExit) or now_ns >= (stopped_ns or math.inf)
-        if self._interrupted is not None and self._interrupted[0] >= self.last_ns and not self.is_awaited:
-            self._unfinished(*self._interrupted, is_awaited=True)
-        elif self.is_awaited or (is_stopped and not self.is_set_aside):
-            self._interrupted = now_ns, STOPPED
-            self._unfinished(now_ns if self.is_awaited else self.last_ns, STOPPED, is_awaited=self.is_awaited)
-        elif self.is_in_block:
-            self._is_left = True
-        elif self._has_data:
-            self._name.total.add(self.last_ns - self._due_ns)
+        try:
+            if not self._close():
+                return
+            now_ns, stopped_ns = monotonic_ns(), recorder.latency.stopped_ns
+            is_stopped = isinstance(sys.exception(), GreenletExit) or now_ns >= (stopped_ns or math.inf)
+            if self._interrupted is not None and self._interrupted[0] >= self.last_ns and not self.is_awaited:
+                self._unfinished(*self._interrupted, is_awaited=True)
+            elif self.is_awaited or (is_stopped and not self.is_set_aside):
+                self._interrupted = now_ns, STOPPED
+                self._unfinished(now_ns if self.is_awaited else self.last_ns, STOPPED, is_awaited=self.is_awaited)
+            elif self.is_in_block:
+                self._is_left = True
+            elif self._has_data:
+                self._name.total.add(self.last_ns - self._due_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def end_block(self, *, has_failed: bool) -> None:
         """The script has judged the request. A stream that it has failed before its end has no total time."""
-        if has_failed:
-            self.leave()
-        is_left, self._is_left, self.is_in_block = self._is_left, False, False
-        if is_left and has_failed:
-            self._unfinished(self.last_ns, BROKEN, is_awaited=False)
-        elif is_left and self._has_data:
-            self._name.total.add(self.last_ns - self._due_ns)
+        try:
+            if has_failed:
+                self.leave()
+            is_left, self._is_left, self.is_in_block = self._is_left, False, False
+            if is_left and has_failed:
+                self._unfinished(self.last_ns, BROKEN, is_awaited=False)
+            elif is_left and self._has_data:
+                self._name.total.add(self.last_ns - self._due_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _close(self) -> bool:
         was_open, self.is_open = self.is_open, False
@@ -413,6 +450,7 @@ def fails_block(manual_result: object, error: object, raised: BaseException | No
     return bool(error) or not isinstance(raised, GreenletExit | None)
 
 
+@bookkeeping
 def never_began(operation: str, due_ns: int, end_ns: int, *, is_timeout: bool) -> None:
     """A request for a stream has failed without one. A prompt refusal only counts against limits below its time."""
     name, waited_ns = streams.name(operation), end_ns - due_ns

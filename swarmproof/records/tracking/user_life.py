@@ -10,6 +10,7 @@ from greenlet import getcurrent
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
 from swarmproof.records.measurements.load_account import EndCause, IdleUser, UserEnd
@@ -114,16 +115,20 @@ def count_foreign_request(life: UserLife | None, operation: str, outcome: int, t
 
 def count_redirect(operation: str, destination: Destination, response: Any, took_ns: int) -> None:
     """Count a success that has led to an unrelated page. Call it just before the request itself is counted."""
-    evidence = recorder.evidence
-    if not destination.is_same_path:  # another query is usual after a form, so invariants have no reason for doubt
-        evidence.count_diversion(operation, destination.page)
-    if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
-        route, service = route_of(operation), life.service
-        if not (page := service.repeat_redirect(operation, destination.page)):
-            page = service.note_redirect(operation, redact(destination.page)[:TEXT_KEPT])
-            for listener in redirect_listeners if service.is_redirect_unusual(route) else ():
-                listener(operation, page, response, took_ns)
-        evidence.redirects.count(route, page, monotonic_ns() // NS_PER_S)
+    try:
+        evidence = recorder.evidence
+        if not destination.is_same_path:  # another query is usual after a form, so invariants have no reason for doubt
+            evidence.count_diversion(operation, destination.page)
+        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+            route, service = route_of(operation), life.service
+            if not (page := service.repeat_redirect(operation, destination.page)):
+                page = service.note_redirect(operation, redact(destination.page)[:TEXT_KEPT])
+                for listener in redirect_listeners if service.is_redirect_unusual(route) else ():
+                    listener(operation, page, response, took_ns)
+            evidence.redirects.count(route, page, monotonic_ns() // NS_PER_S)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def count_request(life: UserLife | None, operation: str, outcome: int, class_name: str = "") -> None:
@@ -167,18 +172,26 @@ def note_request_name(life: UserLife | None, operation: str) -> None:
 
 def count_think_time(seconds: float) -> None:
     """Count a think time that the current user begins."""
-    if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
-        recorder.evidence.load.classes[life.class_name].think_s += float(seconds)
+    try:
+        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+            recorder.evidence.load.classes[life.class_name].think_s += float(seconds)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def note_row(feed: str, *, is_given: bool) -> None:
     """Note that the current user has asked a feed for a row."""
-    if (life := life_of(getcurrent())) is None or feed in life.feeds:
-        return
-    if is_given:
-        life.feeds += (feed,)
-    else:
-        life.failure = Failure(EndCause.NO_ROW, feed, monotonic_ns())
+    try:
+        if (life := life_of(getcurrent())) is None or feed in life.feeds:
+            return
+        if is_given:
+            life.feeds += (feed,)
+        else:
+            life.failure = Failure(EndCause.NO_ROW, feed, monotonic_ns())
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def note_error(message: str) -> None:

@@ -1,18 +1,25 @@
-import subprocess
+import json
 
 import pytest
+from locust.env import Environment
+from locust.event import Events
 from locust.exception import StopUser
 
-from swarmproof.load.locust_adapter.runtime import internal_errors as module
-from swarmproof.load.locust_adapter.runtime.internal_errors import InternalErrors, attempt
+from swarmproof.load.connections.call import Call
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
+from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.load.recording.requests import Recording
+from swarmproof.records.internal_errors import bookkeeping, internal_errors, is_internal
 from swarmproof.records.tracking.call_log import CallLog
 from swarmproof.records.tracking.lineage import note_failure
 
 
 @pytest.fixture
 def errors(monkeypatch):
-    monkeypatch.setattr(module, "internal_errors", fresh := InternalErrors())
-    return fresh
+    monkeypatch.setattr(internal_errors, "on_new", lambda: None)
+    internal_errors.begin_test()
+    internal_errors.take()
+    return internal_errors
 
 
 def raised_by(function, *arguments):
@@ -39,14 +46,23 @@ def test_the_end_of_a_user_is_no_error(errors):
         raise StopUser
 
     with pytest.raises(StopUser):
-        attempt(stop, None)
+        attempt(bookkeeping(stop), None)
     assert errors.take() == []
 
 
-def test_only_what_observing_code_raises_itself_is_ours(errors):
-    assert not errors.add_if_from_observer(raised_by(subprocess.run, None))
-    assert not errors.add_if_from_observer(raised_by(CallLog().stating, int, "the client's error"))
-    assert not errors.add_if_from_observer(raised_by(CallLog().covering, int, "the client's error"))
+def test_an_error_of_our_bookkeeping_is_recorded_even_if_the_caller_swallows_it(errors):
+    assert is_internal(raised_by(bookkeeping(json.loads), "raised by a library"))
+    assert is_internal(raised_by(note_failure, object(), 1))
+    assert len(errors.take()) == 2
+
+
+def test_an_error_of_the_script_stays_the_scripts(errors):
+    recording = Recording(Environment(events=Events()), "RPC", "", context=lambda: 1 / 0)
+    raised = [
+        raised_by(CallLog().stating, int, "the client's error"),
+        raised_by(recording.failed, "call", 1, 1, 2, RequestFailure("refused")),
+        raised_by(recording.interrupted, "call", 1, Call(), KeyError()),
+    ]
+    assert list(map(type, raised)) == [ValueError, ZeroDivisionError, ZeroDivisionError]
+    assert not any(map(is_internal, raised))
     assert errors.take() == []
-    assert errors.add_if_from_observer(raised_by(note_failure, object(), 1))
-    assert len(errors.take()) == 1

@@ -41,7 +41,8 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_pools,
     watch_threads,
 )
-from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
+from swarmproof.records.internal_errors import internal_errors, is_internal
 from swarmproof.records.measurements.evidence import Place
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
@@ -116,7 +117,7 @@ class BackgroundErrors:
         self._pending.append(failure)
         if len(self._pending) > _MAX_PENDING:
             self._hub.loop.run_callback_threadsafe(self._trim)
-        if internal_errors.add_if_from_observer(error):
+        if is_internal(error):
             vars(error)["is_seen"] = True
         failure.loss_s, failure.is_task = second_of_loss(), hasattr(holder, "_log_traceback")
         failure.is_spawned_by_script, failure.lacks_setup = _by_script(holder), lacked_setup()
@@ -207,7 +208,7 @@ def _classify(raised: ScriptException, failure: _Failure) -> bool:
             return False
         tb = tb.tb_next
     is_scripts = any(is_users(frame) for frame, _ in traceback.walk_tb(tb))
-    is_internal = tb is not None and (is_ours(tb.tb_frame) or is_locusts(tb.tb_frame))
+    began_in_generator = tb is not None and (is_ours(tb.tb_frame) or is_locusts(tb.tb_frame))
     place, loss_s = place_of(error, tb, lacks_setup=is_scripts and failure.lacks_setup), failure.loss_s
     if not is_scripts:
         place = place._replace(is_check=False)  # a library's assert is not a check of the server
@@ -219,7 +220,7 @@ def _classify(raised: ScriptException, failure: _Failure) -> bool:
     if is_scripts or failure.is_spawned_by_script:
         if how := unreported_failure(error, follows_failure=loss_s is not None):
             raised.call = how, int(failure.at_s)
-    elif is_internal:
+    elif began_in_generator:
         internal_errors.add(error)
         return False
     return True

@@ -10,7 +10,8 @@ from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.observing.script_exceptions import is_ours, on_user_error, place_of
 from swarmproof.load.locust_adapter.frames import is_locusts
 from swarmproof.load.locust_adapter.listeners import ENDINGS, report_listener_errors
-from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors, message_of
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
+from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.recorder import recorder
 
@@ -33,7 +34,7 @@ class ListenerErrors:
 
         Those of Locust's listeners are left to its exit code. They come from events with wrong arguments.
         """
-        if internal_errors.add_if_from_observer(error):
+        if is_internal(error):
             return
         called = error.__traceback__.tb_next if error.__traceback__ else None
         if called is not None:  # None: the listener does not accept the event's arguments

@@ -5,7 +5,6 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from http.client import HTTPException
 from ssl import SSLError
 from types import FrameType
@@ -27,14 +26,15 @@ from swarmproof.load.fleet.observing.blocked_users import note_activity
 from swarmproof.load.fleet.observing.exchanges import QuotedCredentials
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import mark_failure_reported
-from swarmproof.load.fleet.observing.script_objects import attribute_of
+from swarmproof.load.fleet.observing.script_objects import attribute_of, text_of
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
-from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.examples.folding import FailureTexts
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
@@ -176,10 +176,14 @@ class LoggedRequests:
         self._texts = FailureTexts()
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
-        caller = _recording_caller(sys._getframe(1))
-        is_late = caller in ("", STATISTICS_LISTENER) and is_in_late_task()
-        shown_ms = _with_lateness(response_time) if is_late else response_time
-        row_method, row_name = recorder.names.row(method, name)
+        try:
+            caller = _recording_caller(sys._getframe(1))
+            is_late = caller in ("", STATISTICS_LISTENER) and is_in_late_task()
+            shown_ms = _with_lateness(response_time) if is_late else response_time
+            row_method, row_name = recorder.names.row(method, name)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
         self._log_request(row_method, row_name, shown_ms, content_length)
         if not caller:
             self._add_request(method, name, response_time)
@@ -192,14 +196,17 @@ class LoggedRequests:
         self._requests.append((recorder.names.operation(method, name), took_ns, now_ns, late_ns, life_of(getcurrent())))
 
     def log_error(self, method: Any, name: Any, error: Any) -> None:
-        method, row_name = recorder.names.row(method, name)
+        try:
+            method, row_name = recorder.names.row(method, name)
+            caller, shown = _recording_caller(sys._getframe(1)), renamed_error(error, name, row_name)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
+            raise
         rows = self._stats.errors
         known = len(rows)
-        self._log_error(method, row_name, renamed_error(error, name, row_name))
+        self._log_error(method, row_name, shown)
         if len(rows) > known:
-            with suppress(Exception):  # a script's client may report any object
-                self._fold_newest(rows)
-        caller = _recording_caller(sys._getframe(1))
+            self._fold_newest(rows)
         if caller in {"", "fail_afterwards"}:  # these fire no event
             failure_examples.add(method, name, error)
         if not caller:
@@ -215,12 +222,13 @@ class LoggedRequests:
         if life := life_of(getcurrent()):  # the user may stop before the calls are paired
             life.note_failed_request(operation)
 
+    @guarded
     def _fold_newest(self, rows: dict[str, Any]) -> None:
         """Hide credentials in the newest row of failures, and merge it with one that differs only in ids."""
         key, row = next(reversed(rows.items()))
         original, row.error = row.error, self._quoted.hidden_in(row.name, row.error)
         is_message = isinstance(row.error, CatchResponseError)
-        text = redact(str(row.error)) if is_message else StatsError.parse_error(row.error)
+        text = redact(text_of(row.error, str)) if is_message else StatsError.parse_error(row.error)
         if (folded := self._texts.row(f"{row.method} {row.name}", text)) != text:
             row.error = CatchResponseError(folded) if is_message else folded
         if row.error is not original:

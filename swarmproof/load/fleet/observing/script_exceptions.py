@@ -23,9 +23,10 @@ from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import note_unreported_shortage, unreported_failure
 from swarmproof.load.fleet.observing.script_objects import attribute_of, ready_ns
 from swarmproof.load.locust_adapter.listeners import ENDINGS
-from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors, message_of
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.users import wrap_script_method
 from swarmproof.load.own_options import own_option
+from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
@@ -85,7 +86,7 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
 
 def _classify(raised: ScriptException, user_instance: Any, exception: Exception, tb: TracebackType | None) -> bool:
     """Fill in `raised`, and return whether the exception counts as one of the script."""
-    if internal_errors.add_if_from_observer(exception):
+    if is_internal(exception):
         return False
     if isinstance(user_instance, TaskSet) and is_counted(exception) and not isinstance(exception, AssertionError):
         return False  # it only ends a task, whereas in a user's `on_start` it ends the user

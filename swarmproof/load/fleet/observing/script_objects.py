@@ -1,5 +1,6 @@
 """Reads attributes of the script's objects, whose `__getattr__` may raise anything, as that of a SOAP client does."""
 
+from collections.abc import Callable
 from typing import Any
 
 
@@ -9,6 +10,14 @@ def attribute_of(owner: object, name: str) -> Any:
         return getattr(owner, name, None)
     except Exception:
         return None
+
+
+def text_of(value: object, convert: Callable[[Any], str] = repr) -> str:
+    """Return the `repr` or `str` of an object, or the name of its type if that raises."""
+    try:
+        return convert(value)
+    except Exception:
+        return f"<{type(value).__name__}>"
 
 
 def ready_ns(user: object) -> int:

@@ -36,9 +36,10 @@ from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connec
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
-from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded, internal_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.clock import read_clock
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.latency import Delta, LatencyLog
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory

@@ -13,7 +13,7 @@ from locust.env import Environment
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
-from swarmproof.load.locust_adapter.runtime.internal_errors import InternalError, internal_errors
+from swarmproof.records.internal_errors import InternalError, internal_errors
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run_directory import RunDirectory

@@ -32,8 +32,9 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.patches import add_method, wrap
-from swarmproof.load.locust_adapter.runtime.internal_errors import guarded, internal_errors
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
@@ -136,36 +137,49 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
                 response = observed(self, method, url, arguments, named)
             else:
                 response = request(self, method, url, *arguments, **named)
-            if is_streamed and response.status_code:
-                StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
-            if is_streamed and not 0 < (response.status_code or 0) < 400:
-                never_began(sent.operation(), due_ns, time.monotonic_ns(), is_timeout=_has_timed_out(response))
+            try:
+                if is_streamed and response.status_code:
+                    StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
+                if is_streamed and not 0 < (response.status_code or 0) < 400:
+                    never_began(sent.operation(), due_ns, time.monotonic_ns(), is_timeout=_has_timed_out(response))
+            except Exception as internal:
+                internal_errors.add_and_log(internal)
+                raise
             return response
         except (GreenletExit, Timeout) as error:
-            if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
-                observe_unfinished_body(sent.operation(), time.monotonic_ns() - sent.call_ns)
-            if isinstance(error, Timeout):  # the script's own
-                now_ns = time.monotonic_ns()
-                note_loss(greenlet, now_ns)
-                record_request(sent.operation(), now_ns - sent.call_ns, now_ns, FAILED)
-                if is_streamed:
-                    never_began(sent.operation(), due_ns, now_ns, is_timeout=True)
-            else:
-                _cancel(greenlet)
-            raise
-        except Exception as error:
-            internal_errors.add_if_from_observer(error)
+            _record_interruption(greenlet, sent, error, due_ns, is_streamed=is_streamed)
             raise
         finally:
             _in_flight.pop(greenlet, None)
             LATEST_REPLY.keep((greenlet, method, name or url, sent.call_ns, None if is_streamed else response))
             self._idle_since_ns = time.monotonic_ns()
             if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
-                is_answered = response is not None and response.status_code
-                for why in filter(None, failed if is_answered else failed[:-1]):
-                    observe_resend(sent.operation(), why)
+                _record_resends(sent, response, failed)
 
     return tracked
+
+
+@bookkeeping
+def _record_interruption(
+    greenlet: Any, sent: _Request, error: BaseException, due_ns: int, *, is_streamed: bool
+) -> None:
+    if any(frame.f_code in _READING_BODY for frame, _ in traceback.walk_tb(error.__traceback__)):
+        observe_unfinished_body(sent.operation(), time.monotonic_ns() - sent.call_ns)
+    if isinstance(error, Timeout):  # the script's own
+        now_ns = time.monotonic_ns()
+        note_loss(greenlet, now_ns)
+        record_request(sent.operation(), now_ns - sent.call_ns, now_ns, FAILED)
+        if is_streamed:
+            never_began(sent.operation(), due_ns, now_ns, is_timeout=True)
+    else:
+        _cancel(greenlet)
+
+
+@bookkeeping
+def _record_resends(sent: _Request, response: Any, failed: list[str]) -> None:
+    is_answered = response is not None and response.status_code
+    for why in filter(None, failed if is_answered else failed[:-1]):
+        observe_resend(sent.operation(), why)
 
 
 def _has_timed_out(response: Any) -> bool:
@@ -178,12 +192,18 @@ def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
     """geventhttpclient gives up a socket while it handles the error, and then tries another one."""
 
     def tracked(self: Any, sock: Any) -> Any:
-        error, request = sys.exception(), _in_flight.get(getcurrent())
-        if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
-            vars(error)["is_noted"] = True
-            idle_ns = request.call_ns - getattr(request.session, "_idle_since_ns", request.call_ns)
-            is_idle = was_closed_while_idle(sock, idle_ns, is_reset=isinstance(error.__context__, ConnectionResetError))
-            _failed_attempts.setdefault(getcurrent(), []).append("" if is_idle else DROPPED)
+        try:
+            error, request = sys.exception(), _in_flight.get(getcurrent())
+            if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
+                vars(error)["is_noted"] = True
+                idle_ns = request.call_ns - getattr(request.session, "_idle_since_ns", request.call_ns)
+                is_idle = was_closed_while_idle(
+                    sock, idle_ns, is_reset=isinstance(error.__context__, ConnectionResetError)
+                )
+                _failed_attempts.setdefault(getcurrent(), []).append("" if is_idle else DROPPED)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
+            raise
         return release(self, sock)
 
     return tracked
@@ -206,9 +226,15 @@ def _tracking_retry(increment: Callable[..., Any]) -> Callable[..., Any]:
 
     def tracked(self: Any, *arguments: Any, **named: Any) -> Any:
         retry = increment(self, *arguments, **named)
-        if (request := _in_flight.get(getcurrent())) and retry.history and not retry.history[-1].redirect_location:
-            last = retry.history[-1]
-            observe_resend(request.operation(), type(last.error).__name__ if last.error else f"status {last.status}")
+        try:
+            if (request := _in_flight.get(getcurrent())) and retry.history and not retry.history[-1].redirect_location:
+                last = retry.history[-1]
+                observe_resend(
+                    request.operation(), type(last.error).__name__ if last.error else f"status {last.status}"
+                )
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
         return retry
 
     return tracked
@@ -223,18 +249,22 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
         if streamed := vars(self).get("_streamed"):
             streamed.before_exit(self, error)
         is_handled = leave(self, kind, error, trace)
-        is_unreported = error is not None and not is_handled and self._manual_result is None
-        if streamed and not is_unreported:
-            streamed.reported()
-        if is_unreported:
-            if isinstance(error, GreenletExit) and streamed and not _has_failed(self):
-                _record(self, OK, streamed.head_ns)  # it was answered, and its stream is open
-            elif isinstance(error, GreenletExit):
-                _record(self, CANCELLED)
-            elif isinstance(error, StopUser) and _has_failed(self):
-                _record(self, FAILED)
-            else:
-                vars(error).setdefault("unreported_responses", []).append(self)
+        try:
+            is_unreported = error is not None and not is_handled and self._manual_result is None
+            if streamed and not is_unreported:
+                streamed.reported()
+            if is_unreported:
+                if isinstance(error, GreenletExit) and streamed and not _has_failed(self):
+                    _record(self, OK, streamed.head_ns)  # it was answered, and its stream is open
+                elif isinstance(error, GreenletExit):
+                    _record(self, CANCELLED)
+                elif isinstance(error, StopUser) and _has_failed(self):
+                    _record(self, FAILED)
+                else:
+                    vars(error).setdefault("unreported_responses", []).append(self)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
+            raise
         return is_handled
 
     return tracked

@@ -1,0 +1,113 @@
+"""Exceptions in swarmproof's part of a Locust process. Each one rules out a pass, and ends the load.
+
+An exception is ours because it passes a guard, and not because of its type or traceback. A script may swallow whatever
+our clients raise, so the bookkeeping that it reaches through them has the decorator `bookkeeping`. On the path of a
+successful request, that decorator's `try` block is written out, which costs nothing. A guard must enclose neither code
+of the script nor an error that is raised for the script.
+
+The recorder, or the code that classifies exceptions, may be what has failed. So this path uses neither, and touches no
+object of the script. `load.fleet.processes.error_reports` takes the errors to the run directory.
+"""
+
+import functools
+import logging
+import os
+import traceback
+from collections.abc import Callable
+from typing import Final, NamedTuple, ParamSpec, TypeVar
+
+logger = logging.getLogger("swarmproof.fleet")
+
+#: The first few explain the result, and a broken function may fail on every request.
+_MAX_LINES: Final = 20
+_MAX_TEXT_CHARS: Final = 500
+_IS_INTERNAL: Final = "is_internal_error"
+
+_Parameters = ParamSpec("_Parameters")
+_Result = TypeVar("_Result")
+
+
+class InternalError(NamedTuple):
+    #: The file name and line number at which it was raised.
+    line: str
+    text: str
+
+
+class InternalErrors:
+    """Those of one process. Any thread may add one."""
+
+    def __init__(self) -> None:
+        self._lines: set[str] = set()
+        self._new: list[InternalError] = []
+        #: Is called after each new one, and must neither block nor raise.
+        self.on_new: Callable[[], None] = lambda: None
+        #: The exceptions with which Locust ends users and tasks. They may pass any guard.
+        self.endings: tuple[type[BaseException], ...] = ()
+
+    def add(self, error: BaseException) -> None:
+        """Record an exception, unless this test has had one from the same line. Never raises."""
+        vars(error)[_IS_INTERNAL] = True
+        line = _line_of(error)
+        if line in self._lines or len(self._lines) >= _MAX_LINES:
+            return
+        self._lines.add(line)
+        text = f"swarmproof's load generator raised {type(error).__name__} at {line}"
+        self._new.append(InternalError(line, f"{text}: {message_of(error)[:_MAX_TEXT_CHARS]}"))
+        self.on_new()
+
+    def add_and_log(self, error: BaseException) -> None:
+        """As `add`, for a guard. The script may keep the traceback from being printed elsewhere."""
+        if isinstance(error, self.endings):
+            return
+        known = len(self._lines)
+        self.add(error)
+        if len(self._lines) > known:
+            try:
+                logger.error("internal error\n%s", "".join(traceback.format_exception(error)))
+            except Exception:  # our filters of the log may be what has failed; the error itself is recorded
+                return
+
+    def take(self) -> list[InternalError]:
+        new, self._new = self._new, []
+        return new
+
+    def begin_test(self) -> None:
+        self._lines.clear()
+
+
+internal_errors: Final = InternalErrors()
+
+
+def message_of(error: BaseException) -> str:
+    """Return the text of any exception, in a form that can be stored. Its `__str__` may be the script's."""
+    try:
+        return str(error).encode(errors="backslashreplace").decode()
+    except Exception:
+        return "(its message cannot be read)"
+
+
+def is_internal(error: BaseException) -> bool:
+    """Whether a guard has recorded this exception, so that it must not count as the script's."""
+    return _IS_INTERNAL in vars(error)
+
+
+def bookkeeping(function: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
+    """Decorate a function whose exceptions are internal errors. They are recorded, and raised again."""
+
+    @functools.wraps(function)
+    def call(*arguments: _Parameters.args, **named: _Parameters.kwargs) -> _Result:
+        try:
+            return function(*arguments, **named)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
+
+    return call
+
+
+def _line_of(error: BaseException) -> str:
+    """Return the file name and line number at the end of the traceback, for the message."""
+    if not (steps := list(traceback.walk_tb(error.__traceback__))):
+        return ":0"
+    frame, number = steps[-1]
+    return f"{os.path.basename(frame.f_code.co_filename)}:{number}"
