@@ -117,11 +117,14 @@ def _in_data(data: Any) -> Iterator[str]:
         inner: Iterable[tuple[str, Any]] = ()
         if isinstance(value, Mapping):
             is_login = is_secret(name, "any value")
-            inner = ((name if is_login else str(key), item) for key, item in value.items())
+            with contextlib.suppress(Exception):  # it may be a class of the script
+                inner = ((name if is_login else str(key), item) for key, item in value.items())
         elif is_dataclass(value):
             inner = ((field.name, getattr(value, field.name, None)) for field in fields(value))
         elif isinstance(value, list | tuple):
             inner = ((name, item) for item in value)
+        elif isinstance(value, int) and value.bit_length() > _MAX_VALUE_CHARS:  # `str` refuses very long numbers
+            continue
         elif isinstance(value, str | bytes | bytearray | int):
             text = str(value) if isinstance(value, int) else _ends_of(value)
             if is_secret(name, text):
@@ -130,7 +133,8 @@ def _in_data(data: Any) -> Iterator[str]:
                 room_chars -= len(text)
                 yield from _by_position(text)
                 inner = [("", _parsed(text))]
-        members += islice(inner, _MAX_MEMBERS - len(members))  # it is the queue
+        with contextlib.suppress(Exception):  # `inner` only reads the script's objects
+            members += islice(inner, _MAX_MEMBERS - len(members))  # it is the queue
 
 
 def _ends_of(body: str | bytes | bytearray) -> str:

@@ -2,6 +2,7 @@
 
 import html
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -63,7 +64,10 @@ def page_text(reply: str) -> str:
     """Return the text of an HTML page without its markup. Any other reply is unchanged."""
     if not _PAGE.match(reply):
         return reply
-    lines = (" ".join(line.split()) for line in html.unescape(_MARKUP.sub(" ", reply)).splitlines())
+    text = _MARKUP.sub(" ", reply)
+    with suppress(ValueError):  # a character's number with more digits than `int` accepts
+        text = html.unescape(text)
+    lines = (" ".join(line.split()) for line in text.splitlines())
     return "\n".join(filter(None, lines))
 
 

@@ -1,9 +1,9 @@
 """What `swarmproof try` shows of a refused request."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
+from requests import Response
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.load.fleet.observing.exchanges import RawExchange
@@ -71,4 +71,6 @@ def test_only_a_new_failure_is_explained(reply, is_shown):
 @pytest.mark.parametrize(("rules", "shown"), [(2_000, "down for repairs"), (150_000, "without text")])
 def test_a_page_that_begins_with_styles_does_not_look_empty(rules, shown):
     page = f"<html><style>{'p {}' * rules}</style><p>down for repairs</p></html>"
-    assert shown in RawExchange("GET", "/", SimpleNamespace(received_body=page.encode, headers={})).reply()
+    response = Response()
+    response._content = page.encode()
+    assert shown in RawExchange("GET", "/", response).reply()

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterator
+from contextlib import suppress
 from functools import cached_property
 from typing import Any, Final
 
@@ -17,6 +17,7 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
+from swarmproof.load.fleet.observing.script_objects import attribute_of, text_of
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
@@ -75,32 +76,44 @@ class RawExchange:
             self._request_id = exception.request_id
             self._target = exception.sent_head.split(" ")[1] if exception.sent_head else self._target
         self._response, self._sent = response, sent
-        self._is_http = isinstance(response, Response | FastResponse) or hasattr(response, "received_body")
+        # The class is asked, because a proxy object has every attribute, and calling one may send a request.
+        self._is_ours = hasattr(type(response), "received_body")
+        self._is_http = self._is_ours or _is_stock_response(response)
         #: An RPC reply as it arrived.
-        self._message = getattr(response, "received_message", None)
+        self._message = attribute_of(response, "received_message")
+        if not isinstance(self._message, str | bytes | bytearray | dict | list | tuple):
+            self._message = None
 
     @cached_property
     def error(self) -> str:
         """As in Locust's table, but never blank for a failure."""
-        if not self._failure:
-            return ""
-        text: str = StatsError("", "", self._failure).to_name().removeprefix(" : ")
+        failure = self._failure
+        try:
+            if not failure:
+                return ""
+            if isinstance(failure, CatchResponseError):
+                text = str(failure.args[0])
+            else:
+                text = failure if isinstance(failure, str) else repr(failure)
+        except Exception:  # it is the script's object, and may lack a message
+            text = ""
+        text = StatsError("", "", text).to_name().removeprefix(" : ")
         return text if text.strip() else type(self._failure).__name__
 
     @property
     def status(self) -> str:
         if self._is_http:
-            return str(self._response.status_code or "")
+            return text_of(self._response.status_code or "", str)
         code = getattr(self._failure, "code", None) if isinstance(self._failure, DescribedFailure) else None
-        return "" if code is None else str(getattr(code, "name", code))
+        return "" if code is None else text_of(attribute_of(code, "name") or code, str)
 
     def reply(self, chars: int = REPLY_CHARS) -> str | bytes:
         """Return enough of the reply for `safe_text`. Of an HTML page that is longer than `chars`, only its text."""
         response = self._response
         if not self._is_http:
-            return _payload_text(self._message or self._error_payload() or response, chars + MARGIN_BYTES)
-        body: bytes = response.received_body() if hasattr(response, "received_body") else received_body(response)
-        declared = _CHARSET.search(str((response.headers or {}).get("content-type", "")))
+            return _payload_text(self._message or self._error_payload_or(response), chars + MARGIN_BYTES)
+        body: bytes = response.received_body() if self._is_ours else received_body(response)
+        declared = _CHARSET.search(_header(response, "content-type"))
         text = decoded(body, _PAGE_CHARS, declared[1] if declared else "utf-8-sig")
         if is_binary(text[:chars]):
             return body
@@ -114,10 +127,11 @@ class RawExchange:
         """Return the result or the error within an RPC reply; "" for any other reply."""
         if not self._message:
             return ""
-        return _payload_text(self._error_payload() or getattr(self._response, "payload", None), chars + MARGIN_BYTES)
+        return _payload_text(self._error_payload_or(attribute_of(self._response, "payload")), chars + MARGIN_BYTES)
 
-    def _error_payload(self) -> Any:
-        return self._failure.error_payload if isinstance(self._failure, DescribedFailure) else None
+    def _error_payload_or(self, default: Any) -> Any:
+        """The script can give a `ServerError` any data, such as an array that cannot be compared."""
+        return (isinstance(self._failure, DescribedFailure) and attribute_of(self._failure, "error_payload")) or default
 
     def _hops(self) -> list[Any]:
         """Return the responses whose requests are known, those that redirected first."""
@@ -156,12 +170,14 @@ class RawExchange:
         """Return the start of the request in any form. It is much cheaper than `credentials`."""
         response = self._response
         if not self._is_http:
-            parts = self._sent, self._target, self._metadata()
-            return repr(parts)[:_PAGE_CHARS] if any(parts) else ""
-        if (sent := getattr(response, "sent_data", b"")) and not response.history:
+            metadata = self._metadata()
+            is_known = self._sent is not None or self._target or metadata
+            return f"{self._target!r} {metadata} {text_of(self._sent)}"[:_PAGE_CHARS] if is_known else ""
+        if self._is_ours and (sent := getattr(response, "sent_data", b"")) and not response.history:
             return str(sent[:_PAGE_CHARS], "utf-8", "replace")
         return "".join(
-            f"{hop.request.url} {_sent_head(hop) or hop.request.headers} {hop.request.body!s:.{_PAGE_CHARS}}"
+            f"{hop.request.url} {_sent_head(hop) or hop.request.headers} "
+            + text_of(hop.request.body, str)[:_PAGE_CHARS]
             for hop in self._hops()
         )
 
@@ -182,7 +198,7 @@ class RawExchange:
         if not (urls := [url for _, url in self._requests()]):
             return []
         asked = self._name if self._may_lack_first_hop() else urls[0]
-        urls += [str(hop.headers.get("location", "")) for hop in self._hops() if 300 <= (hop.status_code or 0) < 400]
+        urls += [_header(hop, "location") for hop in self._hops() if 300 <= (hop.status_code or 0) < 400]
         paths = (_ORIGIN.sub("", url).partition("?")[0] for url in urls)
         return [token for path in paths for token in tokens_in_path(path) if token not in asked]
 
@@ -249,7 +265,7 @@ class QuotedCredentials:
     def hidden_in(self, name: str, error: Any) -> Any:
         """Return the error that Locust is logging, or a substitute for its table if it quotes a credential."""
         is_message = isinstance(error, CatchResponseError)
-        text = str(error) if is_message or isinstance(error, str) else repr(error)
+        text = text_of(error, str if is_message or isinstance(error, str) else repr)
         by_text = hash((name, len(text), text.encode("utf-8", "replace").translate(None, HEX_DIGITS)))
         if by_text in self._results:
             return error
@@ -275,6 +291,25 @@ class QuotedCredentials:
         return found
 
 
+def _is_stock_response(response: Any) -> bool:
+    """Whether it has the parts that Locust's HTTP clients give it. A script may build one itself, or change it."""
+    if not isinstance(response, Response | FastResponse):
+        return False
+    try:
+        for hop in (*(getattr(response, "history", None) or ()), response):
+            if hasattr(hop, "no_such_part"):  # with such a `__getattr__`, optional parts cannot be looked for
+                return False
+            request = getattr(hop, "request", None)
+            if request is not None and not all(hasattr(request, name) for name in ("method", "url", "body")):
+                return False
+            headers = hop.headers, None if request is None else request.headers
+            if not isinstance(hop.status_code, int | None) or not all(hasattr(one or {}, "items") for one in headers):
+                return False
+    except Exception:
+        return False
+    return True
+
+
 def _hidden(name: str, value: str) -> str:
     """Return what may be shown of a secret header, or "" for any other. Of an authorization, that is its form."""
     if not (name.lower().endswith("authorization") and value):
@@ -298,7 +333,7 @@ def _request_headers(response: Any) -> list[tuple[str, str]]:
 
 
 def _sent_head(response: Any) -> str:
-    return str(response.sent_head()) if hasattr(response, "sent_head") else sent_head(response)
+    return str(response.sent_head()) if hasattr(type(response), "sent_head") else sent_head(response)
 
 
 def _fields(head: str) -> list[tuple[str, str]]:
@@ -310,29 +345,36 @@ def _pairs(headers: Any) -> list[tuple[str, str]]:
     return [(_header_text(name), _header_text(value)) for name, value in (headers or {}).items()]
 
 
+def _header(response: Any, name: str) -> str:
+    return _header_text((response.headers or {}).get(name, ""))
+
+
 def _header_text(value: Any) -> str:
-    return value.decode("latin-1") if isinstance(value, bytes) else str(value)
+    return value.decode("latin-1") if isinstance(value, bytes) else text_of(value, str)
 
 
 def _payload_text(payload: Any, chars: int) -> str | bytes:
     """Return at least the first `chars` characters of any message."""
     # The WebSocket users have their own tuples with the fields of a `Reply`.
-    if isinstance(payload, ErrorReply | Push) or getattr(payload, "_fields", None) == Reply._fields:
+    if isinstance(payload, ErrorReply | Push) or getattr(type(payload), "_fields", None) == Reply._fields:
         payload = payload.payload
     if payload is None or isinstance(payload, str | bytes):
         return payload or ""
     if isinstance(payload, bytearray | memoryview):
-        return bytes(payload[: 4 * chars])
+        with suppress(ValueError, TypeError):  # a view that was released, or has no dimension
+            return bytes(payload[: 4 * chars])
     if isinstance(payload, dict | list | tuple):
-        try:
-            return "".join(_json_start(payload, chars))
-        except (TypeError, ValueError):  # keys that JSON lacks, or a cycle
-            pass
-    return repr(payload)
+        return _json_start(payload, chars) or text_of(payload)
+    return text_of(payload)
 
 
-def _json_start(value: Any, chars: int) -> Iterator[str]:
-    for part in json.JSONEncoder(ensure_ascii=False, default=repr).iterencode(value):
-        yield part
-        if (chars := chars - len(part)) <= 0:
-            return
+def _json_start(value: Any, chars: int) -> str:
+    parts = []
+    try:
+        for part in json.JSONEncoder(ensure_ascii=False, default=repr).iterencode(value):
+            parts.append(part)
+            if (chars := chars - len(part)) <= 0:
+                break
+    except Exception:  # keys that JSON lacks, a cycle, or the script's `__repr__`
+        return ""
+    return "".join(parts)

@@ -7,7 +7,6 @@ A process does not know of faults. So the requests that keep failing take turns 
 it keeps if that is the first after a heal, or the last.
 """
 
-import logging
 from dataclasses import dataclass, replace
 from heapq import nsmallest
 from time import monotonic_ns, thread_time_ns
@@ -24,13 +23,12 @@ from swarmproof.records.examples.described_failure import DescribedFailure
 from swarmproof.records.examples.exchange import LINE_CHARS, REPLY_CHARS, Exchange, safe_line, safe_text
 from swarmproof.records.examples.selection import Selection, Words, words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, Example
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.routes import route_of
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY, KeptReply
 from swarmproof.records.tracking.user_life import redirect_listeners
-
-logger = logging.getLogger("swarmproof.fleet")
 
 #: The kinds of fingerprint, from fine to coarse, and how many of one kind a request may have.
 _EXACT, _WITHOUT_NUMBERS, _LENGTH = range(3)
@@ -100,11 +98,16 @@ class FailureExamples:
             reply = getattr(error, "received", None) if response is None else response
             body = b"" if reply is None else getattr(reply, "received_data", None) or received_body(reply)
             if isinstance(error, DescribedFailure):
-                text = error.text
+                text = str(error.text)
             else:
                 arguments = getattr(error, "args", None) or (error,)
                 text = arguments[0][:LINE_CHARS] if type(arguments[0]) is str else ""
                 text = f"{type(error).__name__} {getattr(reply, 'status_code', '')} {text}"
+        except Exception:  # these are the script's objects; all that cannot be read share a fingerprint
+            body, text = b"", ""
+        try:
+            if type(body) is not bytes:
+                body = bytes(body) if type(body) is bytearray else b""
             known = self._requests.get((request_type, name)) or self._fingerprints_of(request_type, name)
             if not known.turn.is_waiting and self._enqueue(known.turn):
                 self._examine(request_type, name, error, response, took_ms, may_repeat=True)
@@ -128,28 +131,28 @@ class FailureExamples:
             self._examine(request_type, name, error, response, took_ms)
             if due_ns is not None and len(self._new) == kept:  # the number of those that are kept is bounded anyway
                 self._credit_ns -= thread_time_ns() - began_ns
-        except Exception:  # a script's client may report any object
-            logger.debug("cannot make an example of a failure", exc_info=True)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
 
     def add_exception(self, place: Place, message: str, reply: KeptReply) -> None:
         """Consider an exception of the script, with the reply before it. Never raises."""
-        if not self._take_turn(self._places, place):
-            return
         try:
+            if not self._take_turn(self._places, place):
+                return
             raw = RawExchange(reply.request_type, reply.name, reply.response, reply.error, reply.sent)
             raw.error = ": ".join(filter(None, (place.exception, message)))
             example = _example(place.title, raw, (monotonic_ns() - reply.call_ns) / NS_PER_MS)
             exchange = _without_tokens(example.exchange, raw)
             is_new = self._selection.admits(place.title, exchange.status, exchange.error, exchange.comparable)
             self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_exception=True))
-        except Exception:  # a script's client may report any object
-            logger.debug("cannot make an example of an exception", exc_info=True)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
 
     def add_redirect(self, operation: str, page: str, response: Any, took_ns: int) -> None:
         """Consider a success that has led to another page than before. Never raises."""
-        if not self._take_turn(self._redirects, (route_of(operation), page)):
-            return
         try:
+            if not self._take_turn(self._redirects, (route_of(operation), page)):
+                return
             method, _, name = operation.partition(" ")
             raw = RawExchange(method, name, response)
             raw.error = f"redirected to {page}"
@@ -157,8 +160,8 @@ class FailureExamples:
             exchange = _without_tokens(example.exchange, raw)
             is_new = self._selection.admits(operation, exchange.status, exchange.error, "")
             self._new.append(replace(example, exchange=exchange, is_repetition=not is_new, is_redirect=True))
-        except Exception:  # a script's client may report any object
-            logger.debug("cannot make an example of a redirect", exc_info=True)
+        except Exception as internal:
+            internal_errors.add_and_log(internal)
 
     def _take_turn(self, turns: dict[object, _Turn], key: object) -> bool:
         if not recorder.run or (key not in turns and len(turns) >= MAX_EXAMPLES):
