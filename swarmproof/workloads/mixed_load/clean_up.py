@@ -1,11 +1,13 @@
 """Deletes the objects of a mixed load, however its test ends. Its result is the only list of what is left behind."""
 
 import contextlib
+import itertools
 import logging
 import os
 import signal
 import time
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -25,6 +27,8 @@ from swarmproof.records.run.read_protocol import skip_clean_up_file
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import StallTimer, publishing
 from swarmproof.records.steps import tracked
+from swarmproof.workloads.mixed_load.dependencies import Dependencies, Holdings
+from swarmproof.workloads.mixed_load.objects import Objects
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.documents import texts_in
 from swarmproof.workloads.resources.endpoint import Request
@@ -54,11 +58,11 @@ class CleanUp:
     """Of one `MixedLoad`. Workers report their objects, and the master deletes them."""
 
     def __init__(self, headers: Mapping[str, str]) -> None:
-        #: This process's paths that may exist, oldest first, with the names of their resources.
-        self.existing: dict[str, str] = {}
+        self.holdings = Holdings()
+        self._dependencies = Dependencies()
         #: By name, also of the parents that are no resources.
         self.routes: dict[str, Routes] = {}
-        self._of_workers: dict[str, dict[str, str]] = {}
+        self._of_workers: dict[str, Holdings] = {}
         self._headers = headers
         self._names: list[str] = []
         self._is_due = False
@@ -67,11 +71,17 @@ class CleanUp:
         self._run: RunDirectory | None = None
         events.init.add_listener(self._on_init)
 
-    def add(self, name: str, routes: Routes) -> None:
-        self.routes[name] = routes
-        self._names.append(name)
-        _CleanUpStep.by_resource[name] = self
+    def add(self, objects: Objects) -> None:
+        self.add_parent(objects)
+        self._names.append(objects.name)
+        _CleanUpStep.by_resource[objects.name] = self
         READERS.add(_CleanUpStep)
+
+    def add_parent(self, objects: Objects) -> None:
+        """Unlike `add`, this needs no ledger."""
+        self.routes[objects.name] = objects.routes
+        parent = objects.parent.name if objects.parent else None
+        self._dependencies.add(objects.name, parent, [other.name for other in objects.referred])
 
     def _on_init(self, environment: Any, **_: Any) -> None:
         hooks, runner = environment.events, environment.runner
@@ -84,10 +94,10 @@ class CleanUp:
             hooks.quit.add_listener(lambda **_: self._run_at_exit(environment.host))
 
     def _report(self, data: dict[str, Any], **_: Any) -> None:
-        data[self._report_key] = dict(self.existing)
+        data[self._report_key] = asdict(self.holdings)
 
     def _receive(self, client_id: str, data: dict[str, Any], **_: Any) -> None:
-        self._of_workers[client_id] = data.get(self._report_key, {})
+        self._of_workers[client_id] = Holdings(**data.get(self._report_key, {}))
 
     @property
     def _report_key(self) -> str:
@@ -106,7 +116,7 @@ class CleanUp:
         """Clean up once for each test. Return the keys that remain, by resource; nothing if it was done before."""
         if not self._is_due:
             return {}
-        objects, reasons = self._objects()[::-1], dict[str, str]()
+        objects, reasons = self._objects(), dict[str, str]()
         interruption = None
         try:
             self._remove(objects, host or "", reasons)
@@ -149,25 +159,51 @@ class CleanUp:
         with requests.Session() as session:
             session.headers.update(self._headers)
             remover = _Remover(Api(session, host), self.routes)
-            deletable = [(path, name) for path, name in objects if self.routes[name].can_delete]
-            # One that cannot be deleted may go with its parent, or once nothing refers to it.
-            for step, due in ((_DELETING, deletable), (_CHECKING, objects)):
+            shared = {key_of(path) for holdings in self._all_holdings for path in holdings.shared}
+            has_kept, undeleted = False, dict[str, str]()
+            due = [(path, name) for path, name in objects if self.routes[name].can_delete]
+            for step in itertools.chain([_DELETING], itertools.repeat(_CHECKING)):
+                removed_before = len(self._removed)
                 for path, name in tracked(step, due):
                     if self._run and skip_clean_up_file(self._run).exists():
                         return
-                    if path not in self._removed and (why := remover.remove(path, name)):
-                        reasons[path] = why
-                    else:
+                    if path in self._removed:
+                        continue
+                    dependent = self._dependent(name, objects, undeleted) if key_of(path) in shared else None
+                    if not (why := remover.remove(path, name, dependent)):
                         self._removed.add(path)
+                        undeleted.pop(path, None)
+                        continue
+                    reasons[path] = why
+                    if dependent:
+                        has_kept = True
+                    elif self.routes[name].can_delete:
+                        undeleted[path] = name
+                # One without a DELETE may have gone with its parent, which frees what it referred to.
+                may_free_more = has_kept and len(self._removed) > removed_before
+                if step == _CHECKING and not may_free_more:
+                    return
+                due = list(objects)
+
+    def _dependent(self, name: str, objects: Sequence[tuple[str, str]], undeleted: Mapping[str, str]) -> str | None:
+        remaining = {other for path, other in objects if path not in self._removed}
+        remaining.update(other for holdings in self._all_holdings for other in holdings.unlocated)
+        return self._dependencies.dependent(name, remaining, set(undeleted.values()))
+
+    @property
+    def _all_holdings(self) -> list[Holdings]:
+        return [self.holdings, *self._of_workers.values()]
 
     def _objects(self) -> list[tuple[str, str]]:
-        """Return each path with its resource, parents first: also of proofs and races, copies, and what came back."""
-        pairs = [pair for paths in (self.existing, *self._of_workers.values()) for pair in paths.items()]
+        """Return each path with its resource, parents last: also of proofs and races, copies, and what came back."""
+        pairs = [pair for holdings in self._all_holdings for pair in holdings.existing.items()]
         until_s = time.monotonic() + _PROOFS_S
         for name in self._names:
             if auditor := ResourceProofs.auditors.get(name):
                 pairs += [(path, name) for path in auditor.may_exist(max(0.0, until_s - time.monotonic()))]
-        return list({key_of(path): (path, name) for path, name in pairs}.values())
+        distinct = {key_of(path): (path, name) for path, name in pairs}
+        declared = {name: place for place, name in enumerate(self.routes)}  # each after those that it needs
+        return sorted(distinct.values(), key=lambda pair: declared[pair[1]])[::-1]
 
 
 class _Remover:
@@ -177,18 +213,18 @@ class _Remover:
         self._can_read = False
         self._api, self._progress, self._unanswered, self._last_status = api, StallTimer(), 0, 0
 
-    def remove(self, path: str, name: str) -> str:
-        """Return why the object may remain, or ""."""
+    def remove(self, path: str, name: str, dependent: str | None) -> str:
+        """Return why the object may remain, or "". If a `dependent` resource needs it, it is only read."""
         if self._unanswered >= _MAX_UNANSWERED:
             return "the application does not answer"
         if self._progress.has_expired:
             return f"the clean-up made no progress for {self._progress.limit_s:g} s"
-        why = self._delete(path, name)
+        why = self._delete(path, name, dependent)
         if not why or 0 < self._last_status < HTTPStatus.INTERNAL_SERVER_ERROR:  # a refusal settles an object too
             self._progress.restart()
         return why
 
-    def _delete(self, path: str, name: str) -> str:
+    def _delete(self, path: str, name: str, dependent: str | None) -> str:
         auditor = ResourceProofs.auditors.get(name)
         proof = (auditor and auditor.proof) or ResourceProof()
         routes = self._routes[name]
@@ -202,6 +238,8 @@ class _Remover:
             return str(read)
         if not routes.can_delete:
             return "it has no DELETE"
+        if dependent:
+            return f"it was kept, because a leftover of {dependent} may need it"
         copied_text = auditor.copies.get(path, "") if auditor else ""
         if not (texts := texts_in(read.document or read.text)) or (copied_text and copied_text not in texts):
             return "it shows no text of this test, and may be another object"

@@ -87,8 +87,7 @@ class MixedLoad:
         routes = Routes(path, create, id, listing=listing, **endpoints)
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')
-        existing = self._clean_up.existing
-        objects = Objects(routes, body, parent, as_fields(fields), existing, self._interruptions)
+        objects = Objects(routes, body, parent, as_fields(fields), self._clean_up.holdings, self._interruptions)
         more = {"races": self._races, "login": self._log_in, "scope": objects.scope, "example": lambda: body, **more}
         parents = {name: value.target.routes.item for name, value in leaves(body) if isinstance(value, Reference)}
         # These never repeat, and an upsert by a constant fails the proof.
@@ -97,7 +96,7 @@ class MixedLoad:
         more.setdefault("harmless", [other.routes.create.route for other in self._parents])
         more |= {"create": create, "id": id, "fields": fields, "parent": parents}
         objects.name = EditedResource(path, proved, self._login_variables, **more).name
-        self._clean_up.add(objects.name, routes)
+        self._clean_up.add(objects)
         self._resources.append(objects)
         return objects
 
@@ -116,9 +115,9 @@ class MixedLoad:
         create, read = self._prefixed(as_endpoint("create", create)), self._prefixed(as_endpoint("read", read, path))
         listing = self._prefixed(as_endpoint("list", list)) if list else None
         routes = Routes(self._prefix + path, create, id, read=read, delete=False, listing=listing)
-        objects = Objects(routes, body, parent, (), self._clean_up.existing, self._interruptions, name=path)
+        objects = Objects(routes, body, parent, (), self._clean_up.holdings, self._interruptions, name=path)
         self._parents.append(objects)
-        self._clean_up.routes[objects.name] = routes
+        self._clean_up.add_parent(objects)
         return objects
 
     def _prefixed(self, endpoint: Endpoint) -> Endpoint:

@@ -15,6 +15,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.plain_text import printable
 from swarmproof.records.recorder import recorder
+from swarmproof.workloads.mixed_load.dependencies import Holdings
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.documents import MISSING, members, texts_in, token, value_at
@@ -88,13 +89,13 @@ class Reference(Placeholder):
 
 @dataclass(eq=False)
 class Objects:
-    """`existing` has the paths that may exist, oldest first, with their resources' names. A `MixedLoad` has one."""
+    """All resources of a `MixedLoad` have the same `holdings` and `interruptions`."""
 
     routes: Routes
     body: dict[str, Any]
     parent: "Objects | None"
     fields: Sequence[Field]
-    existing: dict[str, str]
+    holdings: Holdings
     interruptions: Interruptions
     name: str = ""
 
@@ -113,6 +114,10 @@ class Objects:
         self._references = [part for part in (*in_body, *self.routes.placeholders) if isinstance(part, Reference)]
         self.routes.check_placeholders([reference.name for reference in self._references], in_body)
 
+    @property
+    def referred(self) -> list["Objects"]:
+        return [reference.target for reference in self._references]
+
     def ref(self, member: str | None = None) -> Reference:
         """In a body, stands for that member of the response that created the shared object; by default for its id."""
         return Reference(f"{self.name}.ref({member!r})", self, member)
@@ -123,7 +128,9 @@ class Objects:
             known = self._shared if self.routes.can_delete else None
             if known and self.interruptions.may_have_lost(known) and self.read(client, known) is False:
                 self._shared = None  # or every create that needs it would fail from now on
-            self._shared = self._shared or self.create(client)
+            if self._shared is None and (created := self.create(client)):
+                self._shared = created
+                self.holdings.shared.append(created.path)
         if self._shared is None:
             raise _NoParent(self.routes.create.route, self._create_status)
         return self._shared
@@ -162,11 +169,11 @@ class Objects:
             values[routes.chosen] = token()
         body = fill(self.body, values)
         if (own_ids := routes.own_ids(body)) is not None:  # it may come to exist even if the request fails
-            self.existing[routes.item_path(values | own_ids)] = self.name
+            self.holdings.existing[routes.item_path(values | own_ids)] = self.name
         reply = self._send(client, routes.create, routes.create.request(values, body))
         self._create_status = reply.status
         if not reply.ok:
-            needed = {self.parent, *(reference.target for reference in self._references)} if reply.status else ()
+            needed = {self.parent, *self.referred} if reply.status else ()
             for other in filter(None, needed):
                 other._forget_if_lost(client)
             return None
@@ -177,11 +184,12 @@ class Objects:
             if not self._has_lacked_id:
                 warning = f"warning: objects of {routes.create.route} are left behind, because the response has no id"
                 print(printable(redact(f"{warning}; check id=: {reply}")), flush=True)
+                self.holdings.unlocated.append(self.name)
             self._has_lacked_id = True
             return None
         self._has_had_id = True
         values |= ids
-        self.existing[path := routes.item_path(values)] = self.name
+        self.holdings.existing[path := routes.item_path(values)] = self.name
         edits = Edits(values, body)
         edits.include(self.fields)
         return Created(path, values, edits, reply.document, texts_in([body, values]) - inherited, time.monotonic())
@@ -223,13 +231,14 @@ class Objects:
         return True
 
     def delete(self, client: Any, one: Created) -> None:
-        self.existing.pop(one.path, None)  # first, because another user may get the id before the response is here
+        # First, because another user may get the id before the response is here.
+        self.holdings.existing.pop(one.path, None)
         is_deleted = False
         try:
             is_deleted = self._send(client, self.routes.delete, self.routes.delete.request(one.values)).ok
         finally:
             if not is_deleted:
-                self.existing[one.path] = self.name
+                self.holdings.existing[one.path] = self.name
 
     def _note(self, note: str, **values: Any) -> bool:
         """Return whether a check will see it. A mere parent has none."""

@@ -41,6 +41,7 @@ NO_ETAG: Final = "none"
 IGNORED: Final = "ignored"
 ENFORCED: Final = "enforced"
 
+AFTER_LEFTOVER: Final = "it was not tried, because another field has left an object behind"
 NOT_ABSENT: Final = "a deleted object does not look absent"
 
 #: It fits a signed 32-bit column.
@@ -133,11 +134,14 @@ def prove_resource(
 ) -> ResourceProof:
     """Prove one resource with about 13 requests, two for each text and four for each value.
 
-    `vet_values`: nobody has declared that the `values` of the fields are harmless. `is_repeatable`: the caller tries
+    `vet_values`: nobody has declared that edits of these fields are harmless. `is_repeatable`: the caller tries
     again, so any request without a response fails the proof. Raises what `example` raises.
     """
     result = ResourceProof()
     try:
+        if vet_values and objects.routes.can_delete:
+            _edit_and_delete_one(objects, result, [item for item in as_fields(fields) if not item.values])
+            result = ResourceProof()
         control, subject = objects.create(), objects.create()
         result.operations += [CREATE, READ]
         _UpdateProver(objects, result, subject, as_fields(fields)).prove(control, vet_values=vet_values)
@@ -157,6 +161,15 @@ def prove_resource(
     return result
 
 
+def _edit_and_delete_one(objects: Objects, result: ResourceProof, texts: Sequence[Field]) -> None:
+    """An edit may protect an object from deletion, so no other exists until that is ruled out. Raises Unproved."""
+    only = objects.create()
+    result.operations += [CREATE, READ]
+    _UpdateProver(objects, result, only, texts).prove(only, vet_values=False)
+    if not (reply := _DeleteProver(objects, result).delete(only)).ok:
+        raise Unproved("its test objects may remain, because a later DELETE failed", reply)
+
+
 class _Dropped(Exception):
     """One field cannot be checked."""
 
@@ -171,6 +184,8 @@ class _UpdateProver:
         routes = objects.routes
         self._methods = [routes.update.method] if routes.update else ["PATCH", "PUT"]
         self._places = Places(subject.edits.created, subject.read.document, routes.id_paths)
+        #: The DELETE that could not remove an object after one of the given values.
+        self._failed_delete: Exchange | None = None
 
     def prove(self, control: Object, *, vet_values: bool) -> None:
         result, first = self._result, self._subject.read
@@ -216,11 +231,16 @@ class _UpdateProver:
 
     def _vet(self, item: Field) -> None:
         proved = [other for other in self._kept() if other.name in self._result.accepted]
+        if self._failed_delete:
+            raise _Dropped(AFTER_LEFTOVER, self._failed_delete)
+        vetting = Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, proved)
         try:
-            Vetting(self._objects, self._objects.routes.update_by(self._methods[0]), item, proved).run()
+            vetting.run()
         except Unproved as error:
             raise _Dropped(str(error), error.reply) from None
-        finally:  # its effect on other objects must not be blamed on the next field
+        finally:
+            self._failed_delete = vetting.failed_delete
+            # Its effect on other objects must not be blamed on the next field.
             self._subject.saw(self._objects.get(self._subject.path))
 
     def _update(self, item: Field, value: Any, if_match: str = "") -> Exchange:
@@ -378,7 +398,7 @@ class _DeleteProver:
         if not objects.routes.can_delete:
             result.unproved[DELETE] = "delete=False"
             return
-        reply = self._delete(subject)
+        reply = self.delete(subject)
         result.delete_status = reply.status
         if not reply.ok:
             result.unproved[DELETE], result.exchanges[DELETE] = str(reply), reply.transcript()
@@ -408,7 +428,7 @@ class _DeleteProver:
         change = Change.between(subject.read.document, read.document)
         result.absent_is_empty = read.document is not None and is_empty(read.document)
         result.deleted_marker = change.flags
-        if result.absent_is_empty or not change.states or not self._delete(spare := objects.create()).ok:
+        if result.absent_is_empty or not change.states or not self.delete(spare := objects.create()).ok:
             return
         after = objects.read(spare.path, lambda later: later.document != spare.read.document)
         edited = [result.places[name] for name in result.fields]
@@ -418,7 +438,7 @@ class _DeleteProver:
         if result.shows_object(after):
             objects.alive.append(spare.path)
 
-    def _delete(self, subject: Object) -> Exchange:
+    def delete(self, subject: Object) -> Exchange:
         """The load may hold a lock. A failed DELETE is repeated if a read shows that the path still has our object."""
         reply = self._objects.delete(subject.path)
         for pause_s in RETRY_PAUSES_S:

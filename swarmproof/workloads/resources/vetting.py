@@ -21,15 +21,21 @@ class Vetting:
         self._objects, self._update, self._field = objects, update, field
         self._text = next((other for other in proved if not other.values), None)
         self._others = [other for other in proved if other.values]
-        self._spares = [subject := objects.create()]
-        self._places = Places(subject.edits.created, subject.read.document, objects.routes.id_paths)
-        self._original = self._shown(subject.read)
+        self._spares: list[Object] = []
+        #: Of an object that remains.
+        self.failed_delete: Exchange | None = None
 
     def run(self) -> None:
         """Raises Unproved if the field cannot be checked. An edit without effect is left for the proof to find."""
-        subject, values = self._spares[0], self._field.values
+        values, subject = self._field.values, self._create()
+        self._places = Places(subject.edits.created, subject.read.document, self._objects.routes.id_paths)
+        self._original = self._shown(subject.read)
         try:
-            shown = [self._try(subject, value) for value in values]
+            # A value may protect an object for good, so no two get it before one was deleted with it.
+            for value in values:
+                self._try_alone(subject, value)
+                subject = self._create()
+            shown = [self._try_on_two(subject, value) for value in values]
             self._set(subject, values[0], "it cannot be changed back")
             differs = any(read not in (sent, MISSING) for sent, read in zip(values, shown, strict=True))
             if differs and len(set(map(repr, shown))) == len(values):
@@ -40,24 +46,36 @@ class Vetting:
             for spare in self._spares:
                 self._remove(spare)
 
-    def _try(self, subject: Object, value: Any) -> Any:
-        """Return what a read shows for that value."""
+    def _create(self) -> Object:
+        self._spares.append(spare := self._objects.create())
+        return spare
+
+    def _try_alone(self, spare: Object, value: Any) -> None:
+        """Give the latest object that value, edit it and delete it."""
         objects = self._objects
+        self._set(spare, value, "")
+        shown = self._read(spare)
+        if self._text and not (reply := objects.send(spare.edits.request(self._update, {self._text: token()}))).ok:
+            raise Unproved("one of its values prevents other edits", reply)
+        if not objects.routes.can_delete:
+            self._remove(self._spares.pop())
+            return
+        if not (reply := objects.delete(spare.path)).ok:
+            raise Unproved("one of its values prevents a deletion", reply)
+        self._spares.pop()
+        if (read := objects.get(spare.path)).status == 200 and self._shown(read) not in (shown, MISSING):
+            raise Unproved("a deletion changes it", read)
+
+    def _try_on_two(self, subject: Object, value: Any) -> Any:
+        """Return what a read shows for that value."""
         self._set(subject, value, "")
         shown = self._read(subject)
-        self._spares.append(other := objects.create())
-        self._set(other, value, "two objects cannot have the same value")
+        self._set(other := self._create(), value, "two objects cannot have the same value")
         if self._read(subject) != shown:
             raise Unproved("it changes by itself, or with other objects", subject.read)
-        if self._text and not (reply := objects.send(other.edits.request(self._update, {self._text: token()}))).ok:
-            raise Unproved("one of its values prevents other edits", reply)
-        if not (reply := objects.delete(other.path)).ok:
-            if self._remove(self._spares.pop()):
-                raise Unproved("one of its values prevents a deletion", reply)
-            return shown
         self._spares.pop()
-        if (read := objects.get(other.path)).status == 200 and self._shown(read) not in (shown, MISSING):
-            raise Unproved("a deletion changes it", read)
+        if not self._objects.delete(other.path).ok:
+            self._remove(other)
         return shown
 
     def _combine(self, subject: Object, others: dict[Field, Any]) -> None:
@@ -82,10 +100,11 @@ class Vetting:
     def _shown(self, read: Exchange) -> Any:
         return self._places.value(self._field, read.document)
 
-    def _remove(self, spare: Object) -> bool:
+    def _remove(self, spare: Object) -> None:
         """Undo the edit first, which may hide or protect the object."""
         if (current := spare.edits.current.get(self._field, self._original)) != self._original:
             value = self._field.after(current) if self._original in (MISSING, None) else self._original
             self._objects.send(spare.edits.request(self._update, {self._field: value}))
             self._objects.get(spare.path)
-        return self._objects.delete(spare.path).ok
+        if self._objects.routes.can_delete and not (reply := self._objects.delete(spare.path)).ok:
+            self.failed_delete = reply

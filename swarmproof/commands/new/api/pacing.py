@@ -21,8 +21,8 @@ _CYCLES: Final = 2
 _MIN_PHASE_S: Final = 15
 _STEP_S: Final = 5
 #: The values of a field that takes no free text are tried on spare objects, with about so many writes and reads.
-_WRITES_PER_FIELD: Final = 15
-_READS_PER_FIELD: Final = 10
+_WRITES_PER_FIELD: Final = 21
+_READS_PER_FIELD: Final = 16
 #: For all such fields of one resource, although some are always tried.
 _FIELDS_WITHIN_S: Final = 10
 _MIN_FIELDS: Final = 3

@@ -21,7 +21,7 @@ from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.documents import MISSING, members, texts_in, value_at
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.ids import IdSource
-from swarmproof.workloads.resources.proof import CREATE, UPDATE, ResourceProof
+from swarmproof.workloads.resources.proof import AFTER_LEFTOVER, CREATE, UPDATE, ResourceProof
 from swarmproof.workloads.resources.templates import TEXT
 
 #: Of one method. Each is a whole proof.
@@ -173,7 +173,9 @@ class Updates:
         if proof.failure_status not in ABSENT or not (last and proof.accepted):
             return trial
         unchecked = {**recipe.unchecked, **dict.fromkeys(last, "the object is not found after its update")}
-        fields = tuple(field for field in recipe.fields if field.name not in last)
+        untried = [field.name for field in recipe.fields if field.name not in proof.update_statuses]
+        unchecked |= dict.fromkeys(untried, AFTER_LEFTOVER)
+        fields = tuple(field for field in recipe.fields if field.name not in (*last, *untried))
         return self._prove(replace(recipe, fields=fields, unchecked=unchecked), True)
 
     def _bodies(self, update: Declared) -> list[dict[str, Any] | None]:

@@ -94,7 +94,7 @@ def test_parents_references_ids_and_refusals(app, other, tmp_path, capsys) -> No
     assert tomllib.loads((tmp_path / "plan.toml").read_text())["load"]["host"] == app.url
     assert '422 {"message": "the quarter is closed"}' in capsys.readouterr().out
     assert not any("webhooks" in path for _, path, *_ in app.requests)
-    assert len(app.requests) <= 50 * 4
+    assert len(app.requests) <= 60 * 4
     assert (app.objects, other.requests) == ({}, [])
 
 

@@ -15,10 +15,12 @@ from tests.commands.new.api.application import TEXT, Application, body
 from tests.commands.new.api.conftest import serving
 from tests.commands.new.api.test_command import NEW_API, declared, new_api
 from tests.commands.new.elsewhere import DEADLINE_S
+from tests.support.real_runs import real_run
 
 #: By collection, the member by which it refers to another. Notes and marks lie in a team, and nothing needs labels.
 REFERENCES = {"windows": "filter_id", "filters": "team_id", "teams": "", "notes": "", "marks": "", "labels": ""}
 CHILDREN = ("notes", "marks")
+UNRELATED = (*CHILDREN, "labels")
 FAILING_DELETES = {"refused": 403, "crashes": 500, "in vain": 204, "new version": 200, "promised": 202}
 
 
@@ -185,16 +187,74 @@ def test_an_object_that_cannot_be_found_gets_no_sibling_and_keeps_its_references
     assert app.objects["/windows/1"]["title"] in output.splitlines()[-2]
 
 
-@pytest.mark.further
-def test_creating_ends_when_deletions_stop_working(tmp_path, capsys) -> None:
-    app = Store()
-    app.intercept = lambda method, path, _: (
-        method == "DELETE" and "windows" in path and "windows" in app.deleted and (409, {})
-    )
-    output = tried(app, tmp_path, capsys)
-    writes = [method for method, path, *_ in app.writes if "windows" in path and method != "PATCH"]
-    assert (writes[:5], "POST" in writes[5:]) == (["POST", "DELETE", "POST", "POST", "DELETE"], False)
+@pytest.mark.extended_except("1")
+@pytest.mark.parametrize("successes", range(1, 7))
+def test_creating_ends_when_deletions_stop_working(tmp_path, capsys, successes) -> None:
+    def refuse_later(method, path, _):
+        if method == "DELETE" and "windows" in path and app.counts["windows"] - app.left()["windows"] >= successes:
+            created.append(app.counts["windows"])
+            return 409, {}
+        return None
+
+    app, created = Store(), []
+    app.intercept = refuse_later
+    output = tried(app, tmp_path, capsys, skip=UNRELATED)
+    assert set(created) == {app.counts["windows"]}
     assert (app.dangling(), listed_at_end(output)) == ([], sorted(app.objects))
+    assert app.left()["windows"] <= (1 if successes == 1 else 2)
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("members", [("closed", "final"), ("body", "remark")], ids=["flags", "texts"])
+@pytest.mark.parametrize(
+    ("methods", "status"),
+    [("PATCH DELETE", 409), ("PATCH DELETE", 200), ("GET PATCH DELETE", 404)],
+    ids=["locked", "ignored", "hidden"],
+)
+def test_edits_that_protect_an_object_reach_only_one(tmp_path, capsys, methods, status, members) -> None:
+    app, flag = Store(), {"type": "boolean"}
+    app.description["paths"]["/windows/{id}"]["patch"] = body(
+        title=TEXT, body=TEXT, remark=TEXT, closed=flag, final=flag
+    )
+    app.intercept = lambda method, path, _: (
+        method in methods and "windows" in path and any(map(app.objects.get(path, {}).get, members)) and (status, {})
+    )
+    assert_left(app, tried(app, tmp_path, capsys, skip=UNRELATED), "windows filters teams")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("undeletable", "workers", "kept"),
+    [
+        ("windows", 0, {"filters", "teams"}),
+        ("windows", 2, {"filters", "teams"}),
+        ("marks", 0, {"teams"}),
+        ("", 0, set()),
+    ],
+)
+def test_the_load_keeps_what_its_leftovers_need(tmp_path, undeletable, workers, kept) -> None:
+    with serving(Store({"notes": "none"}, cascades=True)) as app:
+        # A note has no DELETE, so its label is free only once its team is gone.
+        note = body(["title", "label_id"], title=TEXT, body=TEXT, label_id={"type": "integer"})
+        app.description["paths"]["/teams/{team}/notes"]["post"] = note
+        new_api(app, tmp_path)
+        script, before = tmp_path / "locustfile.py", dict(app.counts)
+        script.write_text(script.read_text().replace("races=True", "races=False"))
+        app.deletes[undeletable] = "refused"
+        result = real_run(
+            tmp_path,
+            script,
+            *("-H", app.url),
+            users=4,
+            workers=workers,
+            until=lambda: all(app.counts[name] > count + 6 for name, count in before.items()),
+        )
+    assert app.dangling() == []
+    assert app.left().keys() == ({undeletable, *kept, "notes", "labels"} if undeletable else set())
+    assert all(app.left()[name] <= workers + 1 for name in kept)
+    if undeletable:
+        listed = result.directory.file("left-behind.txt").read_text().splitlines()
+        assert sorted(line.partition(":")[0] for line in listed) == sorted(app.objects)
 
 
 @pytest.mark.further
