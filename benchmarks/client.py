@@ -114,7 +114,7 @@ class RpcEchoOnly(websocket_rpc.WebSocketRpc):
 
     engine_mix = {"echo": 1}  # noqa: RUF012
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         super().__init__(environment)
         self.tasks = [RpcEchoOnly.echo]
 

@@ -8,9 +8,11 @@ from typing import Any
 import gevent
 from greenlet import greenlet
 from locust import constant, events, task
+from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.users.envelope.user import EnvelopeUser
 
 COUNT_EVERY_S = 2.0
@@ -41,8 +43,8 @@ def _count_forever(path: Path) -> None:
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def _on_init(environment: Any, **_: Any) -> None:
-    folder = environment.parsed_options.soak_folder
+def _on_init(environment: Environment, **_: Any) -> None:
+    folder = options_of(environment).soak_folder
     role = "master" if isinstance(environment.runner, MasterRunner) else "worker"
 
     def begin(**_: Any) -> None:

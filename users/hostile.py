@@ -10,10 +10,12 @@ say, and fails when the server held a silent connection open for `--patience` se
 An attack that the end of the test cuts short counts as cancelled.
 """
 
+from __future__ import annotations
+
 import random
 from random import Random
 from time import monotonic_ns
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import gevent
 import gevent.socket
@@ -27,6 +29,9 @@ from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.hostile import KINDS, NO_CONNECTION, play
 from swarmproof.protocols.hostile import attack as new_attack
 from swarmproof.protocols.hostile_wire import SocketWire
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 # A server that is gone fails every attack at once: this long between two, instead of spinning.
 GONE_PAUSE_S: Final = 0.5
@@ -85,7 +90,7 @@ class HostileUser(ProtocolUser):
     protocol: ClassVar[str]
     client: HostileClient
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         super().__init__(environment)
         self._turn = random.randrange(len(KINDS))  # users must not all do the same at the same time
 

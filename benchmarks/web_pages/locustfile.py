@@ -11,6 +11,10 @@ from typing import Any, Final
 import gevent
 from flask import Response, has_request_context, jsonify, request, url_for
 from locust import User, constant, events, stats, task
+from locust.env import Environment
+
+from swarmproof.load.fleet.environment_state import COMMANDER
+from swarmproof.load.locust_adapter.environment.parts import app_of, web_ui_of
 
 IS_STOCK: Final = os.environ.get("WEB_PAGES_MODE") == "stock"
 if not IS_STOCK:
@@ -32,7 +36,7 @@ class Visitor(User):
 class Probe:
     """Reads the thread's CPU clock each time the event loop polls. Other processes hardly affect that."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment, self._is_aged = environment, False
         self._polled_s, self._longest_s = time.thread_time(), 0.0
         self._background: list[Any] = []
@@ -60,14 +64,14 @@ class Probe:
 
     def routes(self) -> Response:
         """Return a path for each GET route. Flask's `static` has no folder, and a new test has no fault."""
-        app = self._environment.web_ui.app
-        largest = max(Path(app.template_folder, "assets").iterdir(), key=lambda path: path.stat().st_size)
+        app = app_of(web_ui_of(self._environment))
+        largest = max(Path(str(app.template_folder), "assets").iterdir(), key=lambda path: path.stat().st_size)
         values: dict[str, Any] = {"path": largest.name, "name": "page.charts.js", "fault_id": 1}
         values["key"] = "swarmproof-percentiles"  # the largest tab
         paths = {
             rule.rule: url_for(rule.endpoint, **{name: values[name] for name in rule.arguments})
             for rule in app.url_map.iter_rules()
-            if "GET" in rule.methods and not rule.rule.startswith(("/probe/", "/static/"))
+            if "GET" in (rule.methods or ()) and not rule.rule.startswith(("/probe/", "/static/"))
             if self._is_aged or "fault_id" not in rule.arguments
         }
         return jsonify(paths)
@@ -77,7 +81,7 @@ class Probe:
         paths = [f"/page/{number}" for number in range(names)]
         _age_statistics(self._environment.runner, seconds, paths)
         if not IS_STOCK:
-            add_past(self._environment.swarmproof, seconds, [f"GET {path}" for path in paths])
+            add_past(COMMANDER.require(self._environment), seconds, [f"GET {path}" for path in paths])
         gc.collect()  # a real run would have spread this, and the next second's bookkeeping, over its hours
         gevent.sleep(2)
         self._is_aged = True
@@ -99,7 +103,7 @@ def _age_statistics(runner: Any, seconds: int, paths: list[str]) -> None:
         stats.update_stats_history(runner)
 
 
-def _add_probe(environment: Any, web_ui: Any, **_: Any) -> None:
+def _add_probe(environment: Environment, web_ui: Any, **_: Any) -> None:
     if web_ui:
         probe = Probe(environment)
         for view in (probe.longest, probe.requests, probe.routes):

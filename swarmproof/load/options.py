@@ -5,6 +5,8 @@ registered when Locust builds its parser, and reach workers from the master. Non
 web form converts what was typed to the type of the default.
 """
 
+from __future__ import annotations
+
 import argparse
 import contextlib
 import functools
@@ -13,7 +15,7 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from importlib import resources
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.base import REPLY_TIMEOUT_S
 from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
@@ -27,6 +29,9 @@ from swarmproof.records.loads.load import MAX_ITERATIONS
 from swarmproof.records.rates import parse_stages
 from swarmproof.targets.stores.options import StoreOption
 from swarmproof.targets.stores.systems import SYSTEMS
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 # Above this the pending map, not the wire, is what is measured; a server's own limits are far below.
 MAX_DEPTH: Final = 10_000
@@ -343,12 +348,12 @@ def offer(*names: str) -> None:
         offered_by.setdefault(name, set()).add(module)
 
 
-def without_effect(environment: Any) -> Iterator[str]:
+def without_effect(environment: Environment) -> Iterator[str]:
     """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
     parsed, users = environment.parsed_options, environment.user_classes
     defaults = {name: offered[name]["default"] for name in offered_by}
     given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
-    of_shape = ["rate"] if getattr(environment, "shape_class", None) else []  # as `RateShape` does, it may set one
+    of_shape = ["rate"] if environment.shape_class else []  # as `RateShape` does, it may set one
     has_class_rate = any(group.rate for group in profile_of(environment).class_groups)
     for name in given:
         if has_class_rate and name in _OF_ANY_RATE:
@@ -392,7 +397,7 @@ def _defines_a_user(module: str) -> bool:
     return any(isinstance(one, type) and one.__module__ == module and hasattr(one, "follows_rate") for one in found)
 
 
-def _scheme(user: Any, environment: Any) -> str:
+def _scheme(user: Any, environment: Environment) -> str:
     """The scheme of the host that a user class will load; "" if that is not known."""
     with contextlib.suppress(AttributeError, LocalProtocolError):
         return str(user.target(environment).scheme)

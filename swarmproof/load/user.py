@@ -14,11 +14,12 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from time import monotonic_ns
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 import gevent
 from gevent import GreenletExit
 from locust import User, events
+from locust.env import Environment
 from locust.exception import StopTest, StopUser
 from locust.user.wait_time import constant
 
@@ -33,6 +34,7 @@ from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
 from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load.fleet.observing.user_census import note_end
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import (
     RUNNING,
@@ -63,6 +65,8 @@ logger = logging.getLogger(__name__)
 # A user whose settings are wrong says so in the failure table this often, instead of spinning.
 _MISTAKE_PAUSE_S = 1.0
 
+_FREEZER: Final = EnvironmentState[RampUpFreezer]("ramp_up_freezer")
+
 
 class ProtocolUser(User):
     """The base of swarmproof's protocol users: a Locust user whose `client` checks and records each request.
@@ -90,6 +94,7 @@ class ProtocolUser(User):
     #: Internal: whether each connection reads the user's `host`, as those of TCP and WebSocket users do.
     reads_host_again: ClassVar[bool] = False
     __compute_host: ClassVar[Any] = None
+    environment: Environment  # Locust leaves it untyped
 
     def __init_subclass__(cls, **keywords: Any) -> None:
         """Set aside a method or property `host`, because Locust overwrites the attribute with --host."""
@@ -102,7 +107,7 @@ class ProtocolUser(User):
             inherited = (vars(base).get("host") for base in cls.__mro__)
             cls.__compute_host, cls.host = host, next((text for text in inherited if isinstance(text, str)), None)
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         super().__init__(environment)
         #: The host that the client was made for, and the latest one that the script has assigned.
         self.__client_host: str | None = None
@@ -133,13 +138,13 @@ class ProtocolUser(User):
         """
 
     @classmethod
-    def resolved_host_text(cls, environment: Any) -> str:
+    def resolved_host_text(cls, environment: Environment) -> str:
         """Internal: return the host that this user connects to, as text."""
         given = getattr(environment.parsed_options, cls.host_option, "") if cls.host_option else environment.host
         return given or cls.host or ""
 
     @classmethod
-    def target(cls, environment: Any) -> Host:
+    def target(cls, environment: Environment) -> Host:
         """Return the parsed host that this class will load. Raises LocalProtocolError if it is invalid."""
         return cls._parse_target(cls.resolved_host_text(environment))
 
@@ -416,7 +421,7 @@ def no_engine_for(user_classes: Sequence[type[User]]) -> str:
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def refuse_engine_where_there_is_none(environment: Any, **_: Any) -> None:
+def refuse_engine_where_there_is_none(environment: Environment, **_: Any) -> None:
     """A scenario none of whose users has an engine mode does not start with `--engine`; a mixed one tells who has."""
     parsed = environment.parsed_options
     if not own_option(parsed, "engine", False) or getattr(parsed, "worker", False):
@@ -430,7 +435,7 @@ def refuse_engine_where_there_is_none(environment: Any, **_: Any) -> None:
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def refuse_wrong_hosts(environment: Any, **_: Any) -> None:
+def refuse_wrong_hosts(environment: Environment, **_: Any) -> None:
     """Headless, a host that cannot work ends the run before it starts: one sentence, exit code 1.
 
     A worker learns its host from the master, and the web form can still change it: there the users say so.
@@ -448,7 +453,7 @@ def refuse_wrong_hosts(environment: Any, **_: Any) -> None:
 
 
 @events.test_start.add_listener  # type: ignore[untyped-decorator]
-def import_client_libraries(environment: Any, **_: Any) -> None:
+def import_client_libraries(environment: Environment, **_: Any) -> None:
     """Resolving a host imports its client library, which blocks the event loop: do it before measuring begins.
 
     A worker learns its host only now. A wrong one is reported by the users.
@@ -460,18 +465,19 @@ def import_client_libraries(environment: Any, **_: Any) -> None:
 
 
 @events.test_start.add_listener  # type: ignore[untyped-decorator]
-def prepare_for_many_users(environment: Any, **_: Any) -> None:
+def prepare_for_many_users(environment: Environment, **_: Any) -> None:
     """Locust asks for 10,000 descriptors, which is too few for as many users."""
     raise_descriptor_limit()
     release_frozen_users(environment)
     if environment.runner is not None:
-        environment.ramp_up_freezer = RampUpFreezer(environment.runner.user_greenlets.__len__)
+        _FREEZER.set(environment, RampUpFreezer(environment.runner.user_greenlets.__len__))
 
 
 @events.test_stop.add_listener  # type: ignore[untyped-decorator]
-def release_frozen_users(environment: Any, **_: Any) -> None:
+def release_frozen_users(environment: Environment, **_: Any) -> None:
     """The garbage collector may have the users of the test that has ended."""
-    if freezer := vars(environment).pop("ramp_up_freezer", None):
+    if freezer := _FREEZER.get(environment):
+        _FREEZER.clear(environment)
         freezer.close()
 
 

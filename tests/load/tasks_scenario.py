@@ -4,6 +4,7 @@ import logging
 from typing import Any
 
 from locust import TaskSet, constant, events, task
+from locust.env import Environment
 
 from swarmproof.load.fleet import extension  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
@@ -23,7 +24,7 @@ def _options(parser: Any, **_: Any) -> None:
 
 
 @events.init.add_listener
-def _init(environment: Any, **_: Any) -> None:
+def _init(environment: Environment, **_: Any) -> None:
     if environment.parsed_options.listen:
         environment.events.request.add_listener(lambda **told: ran(f"heard {told['name']}"))
 
@@ -76,7 +77,7 @@ class Thinking(EnvelopeUser):
 
 
 @events.test_stop.add_listener
-def _stop(environment: Any, **_: Any) -> None:
+def _stop(environment: Environment, **_: Any) -> None:
     for name, number in sorted(RAN.items()):
         logging.warning("RAN %s %d", name, number)
     logging.warning("RAN waits %d", len(WAITS))

@@ -15,11 +15,13 @@ from typing import Any, Final
 import gevent
 import gevent.pywsgi
 from locust import events
+from locust.env import Environment
 from locust.runners import WORKER_REPORT_INTERVAL, MasterRunner, WorkerRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 
 from swarmproof.load import options
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.own_options import is_planned
 from swarmproof.load.web_guard.origins import guarded
 from swarmproof.records.measurements.performance_report import (
@@ -70,7 +72,7 @@ class MetricsServer:
 class _Reporting:
     """One process's part: metrics server, samples, report."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._server: MetricsServer | None = None
         self._fleet = Samples()  # the master's, of all workers
@@ -114,8 +116,8 @@ class _Reporting:
     def on_test_stop(self, **_: Any) -> None:
         runner = self._environment.runner
         if is_planned(self._environment.parsed_options) and not isinstance(runner, WorkerRunner):
-            run = self._environment.swarmproof.run
-            self._supervisor_file = run and run.file(RUN_REPORT_JSON)
+            run = COMMANDER.require(self._environment).run
+            self._supervisor_file = run.file(RUN_REPORT_JSON) if run else None
         if isinstance(runner, MasterRunner):  # the workers' last samples come after this
             self._reports_at = gevent.spawn_later(LAST_SAMPLES_WITHIN_S, self._report_now)
         elif not isinstance(runner, WorkerRunner):
@@ -158,7 +160,7 @@ class _Reporting:
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     reporting = _Reporting(environment)
     environment.events.test_start.add_listener(reporting.on_test_start)
     environment.events.test_stop.add_listener(reporting.on_test_stop)

@@ -14,8 +14,10 @@ acknowledgement of the same packet, and with `--f00d-connections reuse` lets `--
 The `toggle` call is in client.py, and the checks of acknowledgements are in session.py.
 """
 
+from __future__ import annotations
+
 import random
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from swarmproof.load import options
 from swarmproof.load.client import Client
@@ -23,6 +25,9 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.user import ProtocolUser
 from swarmproof.users.f00d.client import F00DClient, wants_reuse
 from swarmproof.users.f00d.engine import F00DEngineConnection
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 options.offer("depth", "ack", "f00d_connections", "attempts", "engine", "tls_ca")
 options.offer("f00d_connect_timeout", "f00d_timeout", "f00d_retry_delay", "f00d_retry_jitter")
@@ -38,7 +43,7 @@ class F00DUser(ProtocolUser):
     host = "tcp://127.0.0.1:9000"
     client: F00DClient
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self.device_id = f"device-{random.getrandbits(32):08x}"
         super().__init__(environment)
         self.is_on = False

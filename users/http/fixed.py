@@ -4,9 +4,11 @@ class Visitor(FastHttpUser):
     engine_mix = {"/": 10, "/cart": 2, FixedRequest("POST", "/orders", json={"item": 7}, expect=201): 1}
 """
 
+from __future__ import annotations
+
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.client import Client
@@ -25,6 +27,9 @@ from swarmproof.users.http.recording import HttpRecording, recording_of
 from swarmproof.users.http.response import Response
 from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.round_trips import Trip
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 
 class FixedRequest:
@@ -67,7 +72,7 @@ class Shot:
 
     __slots__ = ("body", "expect", "form", "key", "recording", "template")
 
-    def __init__(self, encoder: Encoder, environment: Any, fixed: FixedRequest, class_name: str = "") -> None:
+    def __init__(self, encoder: Encoder, environment: Environment, fixed: FixedRequest, class_name: str = "") -> None:
         """Raises BadUrl."""
         self.template = encoder.template(
             fixed.method, fixed.url, fixed.headers, fixed.body.defaults, fixed.authorization
@@ -87,7 +92,7 @@ class Shot:
 class FixedRecording(Recording):
     """Of all methods: names are "GET /cart", and go to the row "/cart" of GET."""
 
-    def __init__(self, environment: Any, host: str, class_name: str = "") -> None:
+    def __init__(self, environment: Environment, host: str, class_name: str = "") -> None:
         super().__init__(environment, "HTTP", host, dict, class_name)
         self._host = host
         self._by_method: dict[str, HttpRecording] = {}
@@ -118,7 +123,7 @@ class FixedClient(Client):
     request_type = "HTTP"
     connects_ahead = False
 
-    def __init__(self, user: Any, encoder: Encoder, terms: Terms, mix: "Mix", cookies: Cookies) -> None:
+    def __init__(self, user: Any, encoder: Encoder, terms: Terms, mix: Mix, cookies: Cookies) -> None:
         address = encoder.base.place.address
         self.terms = terms
         self.mix = mix
@@ -189,7 +194,10 @@ Mix = tuple[tuple[Shot, int], ...]
 
 @lru_cache(maxsize=64)
 def mix_of(
-    encoder: Encoder, environment: Any, requests: tuple[tuple[str | FixedRequest, int], ...], class_name: str = ""
+    encoder: Encoder,
+    environment: Environment,
+    requests: tuple[tuple[str | FixedRequest, int], ...],
+    class_name: str = "",
 ) -> Mix:
     """A user class's `engine_mix` in bytes, made once. Raises LocalProtocolError, BadUrl."""
     fixed = [(FixedRequest("GET", one) if isinstance(one, str) else one, weight) for one, weight in requests]

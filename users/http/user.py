@@ -16,6 +16,7 @@ from typing import Any, ClassVar
 from weakref import WeakKeyDictionary
 
 from geventhttpclient.client import HTTPClientPool
+from locust.env import Environment
 from locust.user.users import RestMixin
 
 from swarmproof.load import options
@@ -115,7 +116,7 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         return connection
 
     @classmethod
-    def target(cls, environment: Any) -> Any:
+    def target(cls, environment: Environment) -> Any:
         """Return the parsed base URL that this class will load. Raises LocalProtocolError without a valid one."""
         host: str | None = environment.host or cls.host
         if not host:

@@ -5,20 +5,26 @@
 Workers get the marks with the other options. Under a supervisor the process of the final reads cleans up.
 """
 
+from __future__ import annotations
+
 import logging
 import os
 import re
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 import gevent
-from locust import events
+from locust import User, events
+from locust.env import Environment
 
 from swarmproof.core.process_identity import identify
 from swarmproof.core.redaction import redact
 from swarmproof.load import options
+from swarmproof.load.fleet.environment_state import COMMANDER
+from swarmproof.load.locust_adapter.environment.parts import available_classes
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
@@ -37,6 +43,9 @@ from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Survey, Unreachable, Unsafe
 from swarmproof.targets.stores.run_notes import RENEW_EVERY_S, new_mark
+
+if TYPE_CHECKING:
+    from swarmproof.users.kv.user import KvUser
 
 logger = logging.getLogger(__name__)
 
@@ -58,7 +67,7 @@ _LOCAL: Final = ("127.0.0.1", "localhost", "::1")
 class Registration:
     """The existing clusters of one test."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._is_supervised = _is_supervised(environment)
         self._process = identify(os.getppid() if self._is_supervised else os.getpid())
@@ -95,7 +104,7 @@ class Registration:
         is_skipped = options.value(environment.parsed_options, "no_preflight")
         marks: dict[str, str] = {}
         found: dict[tuple[str, str], tuple[ExistingCluster, Housekeeper, bool]] = {}
-        for user_class in (one for one in environment.user_classes if hasattr(one, "housekeeper")):
+        for user_class in filter(_has_housekeeper, environment.user_classes):
             user_class.hide_password(environment)  # if the test is refused, no later listener does
             try:
                 host, group = user_class.target(environment), user_class.store_group(environment) or ""
@@ -177,7 +186,7 @@ class Registration:
 class Lifecycle:
     """Connects registrations to Locust's events. The web UI runs several tests in one process."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._next: Registration | None = None
         self.begun: list[Registration] = []
@@ -201,15 +210,15 @@ class Lifecycle:
             self.prepare_test()
         except Exception as error:  # Locust would log it, and load a cluster that was not checked
             logger.error("the test cannot begin: %s", error, exc_info=not isinstance(error, ClusterError))
-            if extension := getattr(self._environment, "swarmproof", None):
-                extension.problem = redact(f"the test cannot begin: {error}")  # for the page
+            if commander := COMMANDER.get(self._environment):
+                commander.problem = redact(f"the test cannot begin: {error}")  # for the page
             raise gevent.GreenletExit from None  # ends the greenlet that would start the users
 
     def _on_test_start(self, **_: Any) -> None:
         registration, self._next = self._next, None
         if registration is not None:
             self.begun.append(registration)
-            registration.run = getattr(getattr(self._environment, "swarmproof", None), "run", None)
+            registration.run = commander.run if (commander := COMMANDER.get(self._environment)) else None
             registration.record()
 
     def _on_test_stopping(self, **_: Any) -> None:
@@ -223,19 +232,26 @@ class Lifecycle:
                 registration.clean_up()
 
 
-def clean_up(environment: Any, run: RunDirectory) -> None:
+_LIFECYCLE: Final = EnvironmentState[Lifecycle]("existing_clusters")
+
+
+def clean_up(environment: Environment, run: RunDirectory) -> None:
     """After the final reads of `run`, in the process that did them."""
-    lifecycle = getattr(environment, "existing_clusters", None)
+    lifecycle = _LIFECYCLE.get(environment)
     for registration in lifecycle.begun if lifecycle else ():
         if registration.run is run:
             registration.clean_up()
             return
-    classes = {**(environment.available_user_classes or {}), **{one.__name__: one for one in environment.user_classes}}
+    known = available_classes(environment) | environment.user_classes_by_name
+    classes = {name: user_class for name, user_class in known.items() if _has_housekeeper(user_class)}
     registration, clusters = Registration(environment), read_clusters(run)
     for cluster in (one for one in clusters if one.is_pending):
         try:
             keeper = classes[cluster.writer.user_class].housekeeper(environment, cluster.writer.host, cluster.mark)
-            registration.clusters.append((cluster, keeper))
+            if keeper is None:
+                cluster.problem = f"{cluster.writer.user_class} has no housekeeper in the process of the final reads"
+            else:
+                registration.clusters.append((cluster, keeper))
         except LocalProtocolError as error:
             cluster.problem = str(error)
     if clusters:
@@ -243,16 +259,20 @@ def clean_up(environment: Any, run: RunDirectory) -> None:
         write_clusters(run, clusters)
 
 
+def _has_housekeeper(user_class: type[User]) -> TypeGuard[type[KvUser]]:
+    return hasattr(user_class, "housekeeper")
+
+
 def _has_script_tasks(user_class: Any) -> bool:
     modules = (getattr(task, "__module__", "") for task in user_class.tasks)
-    return hasattr(user_class, "housekeeper") and not all(name.startswith("swarmproof.") for name in modules)
+    return _has_housekeeper(user_class) and not all(name.startswith("swarmproof.") for name in modules)
 
 
-def _is_supervised(environment: Any) -> bool:
+def _is_supervised(environment: Environment) -> bool:
     return bool(getattr(environment.parsed_options, "run_planned", False))
 
 
-def _kinds_started_at(host: Host, environment: Any) -> set[str]:
+def _kinds_started_at(host: Host, environment: Environment) -> set[str]:
     """The kinds of the supervisor's targets that listen at this host."""
     if not _is_supervised(environment):
         return set()
@@ -264,11 +284,12 @@ def _kinds_started_at(host: Host, environment: Any) -> set[str]:
     return {one.kind for one in targets if ports & set(re.findall(r":(\d+)", one.address))}
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     parsed = environment.parsed_options
     if parsed is None or getattr(parsed, "worker", False):
         return
-    lifecycle = environment.existing_clusters = Lifecycle(environment)
+    lifecycle = Lifecycle(environment)
+    _LIFECYCLE.set(environment, lifecycle)
     lifecycle.listen()
     if getattr(parsed, "headless", False) or getattr(parsed, "autostart", False):
         try:

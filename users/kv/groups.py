@@ -4,17 +4,22 @@ Classes use the same data if their hosts have a node and the database in common 
 them. A class without write methods reads the data of another. `keyspace` in a class overrides both rules.
 """
 
+from __future__ import annotations
+
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.workloads import needed_methods
 from swarmproof.targets.stores.store import Store
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 _WRITES: Final = ("put", "append", "cas", "delete", "transaction", "transfer", "send", "add", "increment", "acquire")
 
 
-def group_of(user_class: Any, classes: Sequence[Any], environment: Any) -> str | None:
+def group_of(user_class: Any, classes: Sequence[Any], environment: Environment) -> str | None:
     """The name of the group of one of `classes`, the same in every process; None if there is only one group."""
     if len(classes) == 1:
         return None
@@ -28,7 +33,7 @@ def group_of(user_class: Any, classes: Sequence[Any], environment: Any) -> str |
     return groups[user_class] if len(set(groups.values())) > 1 else None
 
 
-def _places(user_class: Any, environment: Any) -> set[tuple[Any, str]]:
+def _places(user_class: Any, environment: Environment) -> set[tuple[Any, str]]:
     try:
         host = user_class.target(environment)
     except LocalProtocolError:  # its own users report that

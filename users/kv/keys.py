@@ -8,15 +8,20 @@ the run, so that a second run on the same cluster does not find values that its 
 append key that has grown long is left for the next *generation* (`a7.3`), so that reads stay cheap.
 """
 
+from __future__ import annotations
+
 import hashlib
 import math
 import random
 import secrets
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load import options
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.kv import Value
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 # About 240 tokens: long enough to show a lost or doubled one between many others, short enough to read often.
 MAX_APPENDED_BYTES: Final = 4_096
@@ -39,7 +44,7 @@ def mark_of(parsed_options: Any, group: str) -> str:
 class Keyspace:
     """Keys and what this process last saw in them. Shared by the users of a process."""
 
-    _current: "tuple[str, int, dict[str, Keyspace]] | None" = None
+    _current: tuple[str, int, dict[str, Keyspace]] | None = None
 
     def __init__(self, prefix: str, count: int) -> None:
         self.prefix = prefix
@@ -49,7 +54,7 @@ class Keyspace:
         self._seen: dict[str, Value | None] = {}
 
     @classmethod
-    def of_run(cls, environment: Any, group: str = "") -> "Keyspace":
+    def of_run(cls, environment: Environment, group: str = "") -> Keyspace:
         """The keyspace of the run that this process takes part in: the same prefix in all its workers.
 
         `group` names one of several stores in a run; each has keys of its own.

@@ -4,7 +4,9 @@ Retries keep the client id and sequence number, so the cluster applies the opera
 record.
 """
 
-from typing import Any, ClassVar
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from swarmproof.core.registry import load_class
 from swarmproof.load import options
@@ -35,6 +37,9 @@ from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
 )
 from swarmproof.users.kv.cluster import Cluster, KvSession, Node
 from swarmproof.users.kv.user import KvUser
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 __all__ = [
     "ATTEMPT_TIMEOUT_S",
@@ -120,7 +125,7 @@ class RaftKvUser(KvUser):
     client: RaftKvClient
 
     @classmethod
-    def target(cls, environment: Any) -> Host:
+    def target(cls, environment: Environment) -> Host:
         found = _store_address(cls, environment)
         if found and found[0].scheme in cls.schemes:
             return found[0]
@@ -144,7 +149,7 @@ def client_at(user: Any, target: Host) -> RaftKvClient:
     return RaftKvClient(user, target)
 
 
-def _store_address(user_class: type[KvUser], environment: Any) -> tuple[Host, Login] | None:
+def _store_address(user_class: type[KvUser], environment: Environment) -> tuple[Host, Login] | None:
     """The class's host, if its system has a client of its own. Raises BadHost."""
     parsed, option = environment.parsed_options, user_class.host_option
     url = user_class.resolved_host_text(environment)

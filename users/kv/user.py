@@ -6,8 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, cast
 
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load import options
+from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.own_options import own_name
 from swarmproof.load.timing.pace import Pace
 from swarmproof.load.user import ProtocolUser
@@ -75,13 +77,13 @@ class KvUser(ProtocolUser):
         self.__anywhere: bool = options.value(parsed_options, "reads") == "anywhere"
 
     @classmethod
-    def store_group(cls, environment: Any) -> str | None:
+    def store_group(cls, environment: Environment) -> str | None:
         """Return the name of the group of user classes that share this one's data and keys; None if all classes do."""
-        known = {cls, *environment.user_classes, *(environment.available_user_classes or {}).values()}
+        known = {cls, *environment.user_classes, *available_classes(environment).values()}
         return group_of(cls, [one for one in known if issubclass(one, KvUser)], environment)
 
     @classmethod
-    def housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper | None:
+    def housekeeper(cls, environment: Environment, target: Host, mark: str) -> Housekeeper | None:
         """Return the object that inspects and cleans up the existing cluster at `target`, or None if there is none.
 
         `mark` is the run's mark (see `Store.run_mark`). Raises LocalProtocolError for invalid settings.
@@ -89,7 +91,7 @@ class KvUser(ProtocolUser):
         return cls._built_in_housekeeper(environment, target, mark) if scheme_of(target.scheme).client else None
 
     @classmethod
-    def _built_in_housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper:
+    def _built_in_housekeeper(cls, environment: Environment, target: Host, mark: str) -> Housekeeper:
         parsed = environment.parsed_options
         url = cls.resolved_host_text(environment)
         if cls.target(environment) != target:  # typed into the web form: it must not get another host's login
@@ -105,17 +107,19 @@ class KvUser(ProtocolUser):
         return False
 
     @staticmethod
-    def hide_password(environment: Any) -> None:
+    def hide_password(environment: Environment) -> None:
         """Move the password out of the host, which Locust shows."""
         _hide_password(environment)
 
     @staticmethod
-    def remove_written(environment: Any, run: RunDirectory) -> None:
+    def remove_written(environment: Environment, run: RunDirectory) -> None:
         """After the final reads: remove the data of all classes from existing clusters."""
         existing.clean_up(environment, run)
 
     @classmethod
-    def read_written(cls, environment: Any, written: Written, run: RunDirectory, log: OperationLog) -> dict[str, Any]:
+    def read_written(
+        cls, environment: Environment, written: Written, run: RunDirectory, log: OperationLog
+    ) -> dict[str, Any]:
         """Do the final reads as a new user of this class; returns its entry of `final_reads` in run.json."""
         user = cls(environment)
         if user.mistake:
@@ -144,7 +148,7 @@ class KvUser(ProtocolUser):
         return reading.to_json() | FinalRead(problem=str(problem) if problem else None).to_json()
 
     @classmethod
-    def _overriding(cls, method: str, environment: Any) -> Any:
+    def _overriding(cls, method: str, environment: Environment) -> Any:
         """The class whose `method` is called: this one, or else one that uses the same data and overrides it."""
         group = cls.store_group(environment)
         for one in (cls, *environment.user_classes):
@@ -154,12 +158,12 @@ class KvUser(ProtocolUser):
         return cls
 
     @classmethod
-    def _read_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
+    def _read_workloads(cls, environment: Environment, names: Mapping[str, Sequence[str]]) -> str:
         """Do the final reads of workloads other than keys; returns what went wrong, or ""."""
         return ""
 
     @classmethod
-    def _reading_user(cls, environment: Any) -> "KvUser":
+    def _reading_user(cls, environment: Environment) -> "KvUser":
         """The user for final reads, started unless it has a `mistake`. Outside `read_written` it is a new one."""
         user = KvUser._final_user or cls(environment)
         if not (user.mistake or user._began_reading):
@@ -171,7 +175,7 @@ class KvUser(ProtocolUser):
         return cast(KvClient, self._make_client(target))
 
     @classmethod
-    def read_everything(cls, environment: Any, keys: Sequence[str], log: OperationLog) -> dict[str, Any]:
+    def read_everything(cls, environment: Environment, keys: Sequence[str], log: OperationLog) -> dict[str, Any]:
         """Read `keys` at every node after the load; returns {"nodes": {"n1": answered, ...}} or {"problem": text}."""
         user = cls._reading_user(environment)
         return {"problem": user.mistake} if user.mistake else read_everything(user.client, keys, log)
@@ -250,11 +254,12 @@ KvUser.operations = {
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def _hide_password(environment: Any, **_: Any) -> None:
+def _hide_password(environment: Environment, **_: Any) -> None:
     """Locust shows hosts on pages and in reports, so a password in one becomes an option, which it does not show."""
     parsed = environment.parsed_options
     ours = [user_class for user_class in environment.user_classes if issubclass(user_class, KvUser)]
-    for owner in (*ours, environment) if ours and parsed is not None else ():
+    owners: list[type[KvUser] | Environment] = [*ours, environment]
+    for owner in owners if ours and parsed is not None else ():
         if owner.host:
             owner.host, password = without_password(owner.host)
             setattr(parsed, own_name(parsed, "store_password"), password or options.value(parsed, "store_password"))
@@ -263,6 +268,6 @@ def _hide_password(environment: Any, **_: Any) -> None:
 
 
 @events.init.add_listener  # type: ignore[untyped-decorator]
-def _hide_typed_passwords(environment: Any, **_: Any) -> None:
+def _hide_typed_passwords(environment: Environment, **_: Any) -> None:
     """Also those that are typed into the web form."""
     environment.events.test_start.add_listener(_hide_password)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, ClassVar
 
 from locust import User, events
+from locust.env import Environment
 
 from swarmproof.core.registry import PluginError
 from swarmproof.load import options
@@ -75,7 +76,7 @@ class StoreBaseUser(KvUser):
         return ()
 
     @classmethod
-    def target(cls, environment: Any) -> Host:
+    def target(cls, environment: Environment) -> Host:
         target = cls.address(environment)[0]
         offered = cls.operations_at(target)
         if cls._has_mix and cls.__workload(environment.parsed_options, target) is None:
@@ -83,7 +84,7 @@ class StoreBaseUser(KvUser):
         return target
 
     @classmethod
-    def address(cls, environment: Any) -> tuple[Host, Login]:
+    def address(cls, environment: Environment) -> tuple[Host, Login]:
         """Return the nodes and login from the host and options. Raises LocalProtocolError if they are invalid."""
         host = environment.host or cls.host
         if not host:
@@ -143,7 +144,7 @@ class StoreBaseUser(KvUser):
         return workload
 
     @classmethod
-    def housekeeper(cls, environment: Any, target: Host, mark: str) -> Housekeeper | None:
+    def housekeeper(cls, environment: Environment, target: Host, mark: str) -> Housekeeper | None:
         global _numbers
         user = cls(environment)
         _numbers = itertools.count(1)  # the load's first user is the first
@@ -174,11 +175,11 @@ class StoreBaseUser(KvUser):
         return super()._final_client(target)
 
     @classmethod
-    def _read_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
+    def _read_workloads(cls, environment: Environment, names: Mapping[str, Sequence[str]]) -> str:
         return str(cls._overriding("finish_workloads", environment).finish_workloads(environment, names) or "")
 
     @classmethod
-    def finish_workloads(cls, environment: Any, names: Mapping[str, Sequence[str]]) -> str:
+    def finish_workloads(cls, environment: Environment, names: Mapping[str, Sequence[str]]) -> str:
         """Do each workload's final reads after the load; returns what went wrong in a sentence, or "".
 
         `names`: by workload, the lists, queues, sets and so on that the run used.
@@ -215,7 +216,7 @@ class StoreBaseUser(KvUser):
         return mix
 
 
-def refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
+def refuse_who_is_turned_away(environment: Environment, **_: Any) -> None:
     """Headless, a store that lets nobody in ends the run before it starts, in one sentence."""
     global _numbers
     parsed = environment.parsed_options
@@ -223,7 +224,7 @@ def refuse_who_is_turned_away(environment: Any, **_: Any) -> None:
         return
     for user_class in environment.user_classes:
         # What its own on_start makes may be needed to connect.
-        if not issubclass(user_class, StoreBaseUser) or user_class.on_start is not User.on_start:
+        if user_class.on_start is not User.on_start or not issubclass(user_class, StoreBaseUser):
             continue
         if options.value(parsed, "no_preflight") or mark_of(parsed, user_class.store_group(environment) or ""):
             continue  # an existing cluster, for which the preflight is responsible

@@ -1,7 +1,9 @@
 """The user of the scenario `store_kv`."""
 
+from __future__ import annotations
+
 from collections.abc import Collection
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
@@ -19,6 +21,9 @@ from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads import workload_methods
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 
 class SchemeStoreUser(StoreBaseUser):
     """A client of the registered store that the URL scheme of its host selects."""
@@ -26,7 +31,7 @@ class SchemeStoreUser(StoreBaseUser):
     abstract = True
 
     @classmethod
-    def address(cls, environment: Any) -> tuple[Host, Login]:
+    def address(cls, environment: Environment) -> tuple[Host, Login]:
         scheme, separator, _ = (environment.host or "").partition("://")
         known = (*load_schemes(), *RaftKvUser.schemes)
         if separator and resolve_scheme(scheme)[0] not in known:
@@ -52,7 +57,7 @@ class SchemeStoreUser(StoreBaseUser):
         return () if target.scheme in RaftKvUser.schemes else workload_methods(store_class(target.scheme))
 
     @classmethod
-    def target(cls, environment: Any) -> Host:
+    def target(cls, environment: Environment) -> Host:
         target = super().target(environment)
         if conflict := options.option_conflict(target.scheme):
             raise LocalProtocolError(conflict)

@@ -20,6 +20,7 @@ from typing import Any, Final, NamedTuple, cast
 import websocket
 from gevent import getcurrent
 from locust import User
+from locust.env import Environment
 from websocket import ABNF
 
 from swarmproof.load.connections.call import Call
@@ -209,6 +210,6 @@ class WebSocketClientUser(User):
     abstract = True
     schemes = ("ws", "wss")
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         super().__init__(environment)
         self.client: WebSocketClient = WebSocketClient(self)

@@ -1,10 +1,12 @@
 """The released functions that concluded a run, on top of `swarmproof.report.conclusion`."""
 
+from __future__ import annotations
+
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
@@ -21,6 +23,9 @@ from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import LimitResult, StoredCheck, StoredVerdict
 from swarmproof.report.text.lines import STYLE_OF_VERDICT, Line, labelled, result_lines, threshold_lines
 from swarmproof.report.text.printer import Printer
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -40,7 +45,7 @@ def judge_and_report(
     return report_run(run, printer, problems, markdown)[0]
 
 
-def read_and_judge(environment: Any, run: RunDirectory, *, is_audited: bool = False) -> Any:
+def read_and_judge(environment: Environment, run: RunDirectory, *, is_audited: bool = False) -> Any:
     from swarmproof.load.fleet.conclusion.verdict import conclude_in_child
     from swarmproof.load.fleet.final_reading.stores import read_back
 
@@ -52,7 +57,7 @@ def read_and_judge(environment: Any, run: RunDirectory, *, is_audited: bool = Fa
 
 
 def conclude(
-    environment: Any, run: RunDirectory, limits: dict[str, str], recorded: Callable[[], LatencyStore]
+    environment: Environment, run: RunDirectory, limits: dict[str, str], recorded: Callable[[], LatencyStore]
 ) -> Check | None:
     if not limits:
         return None
@@ -84,12 +89,12 @@ def _headline(result: Result, reason: str) -> Line:
 
 
 def tell(
-    environment: Any, run: RunDirectory | None, limits: dict[str, str], recorded: Callable[[], LatencyStore]
+    environment: Environment, run: RunDirectory | None, limits: dict[str, str], recorded: Callable[[], LatencyStore]
 ) -> None:
     if run is not None and (check := conclude(environment, run, limits, recorded)):
         for line in lines(check):
             logger.info("%s", line)
 
 
-def decide_last(environment: Any) -> None:
+def decide_last(environment: Environment) -> None:
     """The extension now always sets the exit code last."""

@@ -3,10 +3,15 @@
 from typing import Final
 
 from swarmproof.load.client import Client
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, RequestFailure
 
 #: A reply to another user also shows that the format is right. Asking all of them would slow each failure.
 _MAX_ASKED_CLIENTS: Final = 8
+
+_FIRST_CLIENTS: Final[EnvironmentState[dict[tuple[type, object], list[Client]]]] = EnvironmentState(
+    "first_protocol_clients"
+)
 
 
 class SilenceHint:
@@ -16,7 +21,7 @@ class SilenceHint:
 
     def __init__(self, client: Client, flags: str) -> None:
         self._client, self._flags = client, flags
-        known = vars(client.user.environment).setdefault("first_protocol_clients", {})
+        known = _FIRST_CLIENTS.get_or_create(client.user.environment, dict)
         self._first_clients: list[Client] = known.setdefault(
             (type(client.user), client.connection.endpoint.address), []
         )

@@ -13,6 +13,7 @@ import gevent
 
 from swarmproof.load.connections.node_choice import NodeChoice
 from swarmproof.load.connections.transport import Endpoint
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.protocols.host import format_address
 from swarmproof.protocols.host_forms import HostForm
 from swarmproof.records.measurements.latency_recorder import FAILED, OK
@@ -22,6 +23,8 @@ from swarmproof.records.tracking.user_life import life_of
 #: The range of the interval between two connections to a node that is up but does not serve, as during an election.
 #: It does not grow, because it adds to the measured recovery.
 _REVISIT_S: Final = (0.1, 0.2)
+
+_NODE_TURNS: Final = EnvironmentState[dict[type, Iterator[int]]]("node_turns")
 
 
 class Failover:
@@ -93,6 +96,6 @@ def _address_in(hint: str) -> str:
 
 def _next_turn(user: Any) -> int:
     """Number the users of a class. Each class and each worker begins at another node."""
-    turns: dict[type, Iterator[int]] = vars(user.environment).setdefault("node_turns", {})
+    turns = _NODE_TURNS.get_or_create(user.environment, dict)
     first = len(turns) + getattr(user.environment.runner, "worker_index", 0)
     return next(turns.setdefault(type(user), itertools.count(first)))

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.users import never_thinks
+from swarmproof.load.scheduling.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
@@ -110,7 +111,7 @@ class OpenTurns:
 
 def turns_of(engine: "Engine", user: Any) -> Turns:
     """The open load of the user's run if it has one, or what its `wait_time` asks for."""
-    load = getattr(user.environment, "open_load", None)
+    load = ARRIVAL_QUEUE.get(user.environment)
     if load is not None:
         return OpenTurns(load)
     return ClosedTurns(engine, user.wait_time, instant=never_thinks(type(user)))

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from locust import events
+from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction.names import is_secret_column
@@ -26,6 +27,7 @@ from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
+from swarmproof.load.fleet.environment_state import USED_UP_FEEDS
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.fleet.setups.values import decode, hide_secrets
@@ -140,7 +142,7 @@ class _Fleet:
             source = self._sources[feed._name] = Asker(feed._name, self._runner) if is_worker else feed.open()
         return source
 
-    def begin(self, environment: Any, **_: Any) -> None:
+    def begin(self, environment: Environment, **_: Any) -> None:
         """Locust has started. What cannot be read is told before any load begins."""
         runner = environment.runner
         self._runner = runner
@@ -156,9 +158,9 @@ class _Fleet:
             raise SystemExit(f"locust: error: {mistake}") from None
         environment.events.test_start.add_listener(self.restart)
 
-    def publish(self, environment: Any, **_: Any) -> None:
+    def publish(self, environment: Environment, **_: Any) -> None:
         """The users are told to stop. `begin` has not run if a task was the first to import this module."""
-        environment.used_up_feeds = self.used_up
+        USED_UP_FEEDS.set(environment, self.used_up)
 
     def used_up(self) -> list[dict[str, Any]]:
         """The feeds that users wanted more of than there was."""

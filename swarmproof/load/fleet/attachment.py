@@ -15,6 +15,7 @@ from typing import Any
 
 import gevent
 from locust import events
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.core.details import ask_for_details
@@ -25,6 +26,7 @@ from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
 from swarmproof.load.fleet.conclusion.summary import stream_of
+from swarmproof.load.fleet.environment_state import COMMANDER, EXTENSION
 from swarmproof.load.fleet.joining.admission import admit_workers
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.joining.introduction import introduce_workers
@@ -87,12 +89,12 @@ def _add_options(parser: Any) -> None:
         events.init.add_listener(refuse_idle_options)
 
 
-def _before_init(environment: Any, **_: Any) -> None:
+def _before_init(environment: Environment, **_: Any) -> None:
     if environment.runner is not None and is_extended(environment):
         script_exit.attach(environment, needs_verdict)
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     """Attach one extension to this process's environment (Locust fires init once per process)."""
     if environment.runner is None or not is_extended(environment):
         return  # Locust is used as a library, and its caller decides what happens with the results
@@ -104,7 +106,9 @@ def _on_init(environment: Any, **_: Any) -> None:
     report_unreadable_bodies()
     repeated_tracebacks.watch(environment, is_worker=is_worker)
     extension = Worker(environment) if is_worker else Commander(environment)
-    environment.swarmproof = extension
+    EXTENSION.set(environment, extension)
+    if isinstance(extension, Commander):
+        COMMANDER.set(environment, extension)
     if needs_records(environment):
         extension.observe_users()
     extension.listen()

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from swarmproof.core.portable import system
 from swarmproof.core.portable.text import write_utf8
+from swarmproof.load.fleet.environment_state import PLAN_CONTEXT
 from swarmproof.load.fleet.startup import host_table
 from swarmproof.load.fleet.startup.inspection import inspect_and_exit
 from swarmproof.load.fleet.startup.jobs import (
@@ -101,7 +102,7 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
     settings = Settings(job.source, Path(report or os.devnull))
     install(settings, writes_files=report is not None and not isinstance(job, TryJob))
     import_module("locust").events.init.add_listener(
-        lambda environment, **_: setattr(environment, "plan_context", job.context)
+        lambda environment, **_: PLAN_CONTEXT.set(environment, job.context)
     )
     if job.source == USER_SCRIPT:
         from swarmproof.load.fleet.startup.locustfile import apply_plan_at_init

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from gevent.event import Event
 from locust import events
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.load.locust_adapter.channel.spawn_jobs import before_spawn_jobs
@@ -41,7 +42,9 @@ def before_worker_connects(prepare: Callable[[], None]) -> None:
     """Call `prepare` while the master does not expect heartbeats yet. `init` is fired only after connecting."""
 
     @around(WorkerRunner, "__init__")
-    def prepare_and_connect(connect: Function, self: Any, environment: Any, *arguments: Any, **named: Any) -> None:
+    def prepare_and_connect(
+        connect: Function, self: Any, environment: Environment, *arguments: Any, **named: Any
+    ) -> None:
         if runs_locustfile(environment):
             prepare()
         connect(self, environment, *arguments, **named)

@@ -14,9 +14,11 @@ from typing import Any, Final, Protocol
 
 import gevent
 from gevent.event import AsyncResult
+from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.load.locust_adapter.channel.master_messages import master_messages
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.patches import replace
 
 #: A run time also ends a test whose listeners never return. They get this long, or the run time if that is longer.
@@ -42,7 +44,9 @@ class ScheduledLoad(Protocol):
 class RunTimer:
     """The start of the users in a master or a local runner. `on_start` gets it in monotonic nanoseconds."""
 
-    def __init__(self, environment: Any, on_start: Callable[[int], None], on_timeout: Callable[[str], None]) -> None:
+    def __init__(
+        self, environment: Environment, on_start: Callable[[int], None], on_timeout: Callable[[str], None]
+    ) -> None:
         self._environment, self._on_start, self._on_timeout = environment, on_start, on_timeout
         self._start: Any = AsyncResult()  # of the current test, or of the next one
         self._listeners_done_ns = 0
@@ -61,8 +65,9 @@ class RunTimer:
 
     def install(self) -> None:
         """Call it at `init`."""
-        runner, events = self._environment.runner, self._environment.events
-        start, fire = runner.start, events.test_start.fire
+        runner, events = runner_of(self._environment), self._environment.events
+        start = runner.start
+        fire: Callable[..., None] = events.test_start.fire
 
         def fire_test_start(**arguments: Any) -> None:
             if self.has_started:  # the previous test ended without `test_stopping`
@@ -141,7 +146,7 @@ class RunTimer:
                 scheduled = self._scheduled
                 _sleep_until(max(start_ns, armed_ns) + run_time_s * 1e9)
                 is_stopped = scheduled is not None and not (start is self._start and scheduled.wait())
-                if is_stopped and self._environment.parsed_options.headless:  # and so it is quitting already
+                if is_stopped and options_of(self._environment).headless:  # and so it is quitting already
                     return
             else:
                 problem = (
@@ -180,9 +185,9 @@ class _Gevent:
         return (self._timer if is_ending else gevent.spawn_later)(seconds, function, *arguments, **keywords)
 
 
-def end_test(environment: Any, is_stopping: Callable[[], bool]) -> None:
+def end_test(environment: Environment, is_stopping: Callable[[], bool]) -> None:
     """End a test as Locust does at its run time: quit unless there is a web UI, and follow `--autoquit`."""
-    runner, options = environment.runner, environment.parsed_options
+    runner, options = runner_of(environment), options_of(environment)
     if runner.shape_greenlet and not is_stopping():
         runner.shape_greenlet.kill()
         gevent.sleep(0)  # if Locust has started the shape by itself, it now ends the test

@@ -6,12 +6,27 @@ from typing import Any
 
 import gevent
 from locust import User, log, runners
+from locust.env import Environment
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.records.recorder import recorder
 
 #: Is called with the method that it replaces.
 Wrapper = Callable[[Callable[[], None]], None]
+
+
+def master_of(environment: Environment) -> runners.MasterRunner:
+    """Return the runner, in code that runs only in a master."""
+    if not isinstance(environment.runner, runners.MasterRunner):
+        raise RuntimeError("this Locust process is not a master")
+    return environment.runner
+
+
+def worker_of(environment: Environment) -> runners.WorkerRunner:
+    """Return the runner, in code that runs only in a worker."""
+    if not isinstance(environment.runner, runners.WorkerRunner):
+        raise RuntimeError("this Locust process is not a worker")
+    return environment.runner
 
 
 def send_report(worker: Any) -> None:

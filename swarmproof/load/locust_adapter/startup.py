@@ -1,19 +1,24 @@
 """Recognizes `locust.main.main`, and changes its steps. Make the changes before it runs."""
 
+from __future__ import annotations
+
 import gc
 import os
 import sys
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module, metadata
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.quick_imports import without_collections
 from swarmproof.load.locust_adapter.patches import Function, around, unwrap, wrap
 from swarmproof.load.locust_adapter.runtime.optimizations import PYTHON, Optimization
 
+if TYPE_CHECKING:
+    from locust.env import Environment
 
-def runs_locustfile(environment: Any) -> bool:
+
+def runs_locustfile(environment: Environment) -> bool:
     """Whether Locust's command made this environment, as opposed to a program that uses Locust as a library."""
     return environment.parsed_options is not None and bool(environment.parsed_locustfiles)
 

@@ -4,9 +4,11 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager
 from functools import partial
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, cast
 
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet
+from locust.dispatch import UsersDispatcher
+from locust.env import Environment
 from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopUser
 from locust.user.task import DefaultTaskSet
 from locust.user.users import PytestUser
@@ -56,6 +58,11 @@ class NoUsers:
 
     def __iter__(self) -> Iterator[Any]:
         return iter(())
+
+
+def dispatch_no_users(environment: Environment) -> None:
+    """Keep Locust from starting any users, with or without a shape."""
+    environment.shape_class, environment.dispatcher_class = None, cast(type[UsersDispatcher], NoUsers)
 
 
 def walk_task_sets() -> None:

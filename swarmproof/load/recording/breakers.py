@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING, Any, Final
 
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.own_options import own_option
@@ -28,7 +29,7 @@ options.offer("breaker", "breaker_reset")
 _breakers: "dict[tuple[int, str], RecordedBreaker]" = {}
 
 
-def breaker_of(environment: Any, address: str) -> "RecordedBreaker | None":
+def breaker_of(environment: Environment, address: str) -> "RecordedBreaker | None":
     """The breaker of this process for `address`; None without `--breaker`."""
     parsed = environment.parsed_options
     if not own_option(parsed, "breaker", False):
@@ -43,7 +44,7 @@ def breaker_of(environment: Any, address: str) -> "RecordedBreaker | None":
 
 
 @events.test_start.add_listener  # type: ignore[untyped-decorator]
-def forget_the_last_run(environment: Any, **_: Any) -> None:
+def forget_the_last_run(environment: Environment, **_: Any) -> None:
     """A run that is started again from the web UI begins with its breakers closed and nothing refused."""
     for key in [key for key in _breakers if key[0] == id(environment)]:
         del _breakers[key]

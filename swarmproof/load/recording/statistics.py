@@ -24,9 +24,11 @@ from typing import Any, Final
 import numpy as np
 from gevent import get_hub
 from locust import stats as locust_stats
+from locust.env import Environment
 from numpy.typing import NDArray
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
@@ -84,7 +86,7 @@ class Tally:
 
     def __init__(
         self,
-        environment: Any,
+        environment: Environment,
         operation: str,
         request_type: str,
         name: str,
@@ -134,7 +136,8 @@ class Tally:
             self._count_for_class(len(responses_ns), return_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum
-            self._environment.stats.log_request(self.request_type, self.name, response_ns / NS_PER_MS, length)
+            # Locust annotates the time as an int, although its clients pass floats.
+            self._environment.stats.log_request(self.request_type, self.name, response_ns / NS_PER_MS, length)  # type: ignore[arg-type]
         return len(responses_ns)
 
     def _count_for_class(self, successes: int, last_ns: int) -> None:
@@ -237,7 +240,7 @@ def _bucket(response_ms: Any) -> Any:
 class Statistics:
     """All tallies of one environment, handed on by a timer of the hub."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._tallies: dict[tuple[str, str, int, bool, str, str], Tally] = {}
         self._looks = 0
@@ -347,9 +350,9 @@ class Statistics:
                 return
 
 
-def statistics_of(environment: Any) -> Statistics:
+_STATISTICS: Final = EnvironmentState[Statistics]("batched_statistics")
+
+
+def statistics_of(environment: Environment) -> Statistics:
     """The one of this environment."""
-    statistics: Statistics | None = getattr(environment, "batched_statistics", None)
-    if statistics is None:
-        statistics = environment.batched_statistics = Statistics(environment)
-    return statistics
+    return _STATISTICS.get_or_create(environment, lambda: Statistics(environment))

@@ -4,16 +4,19 @@ from typing import Any, Final
 
 import gevent
 from locust import events
+from locust.env import Environment
 
+from swarmproof.load.fleet.environment_state import COMMANDER, SCHEDULER
 from swarmproof.load.fleet.observing.script_source import is_script_function
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
 from swarmproof.load.locust_adapter.runtime.sleeps import intercept_sleeps
-from swarmproof.load.locust_adapter.task_walk import NoUsers, walk_task_sets
+from swarmproof.load.locust_adapter.task_walk import dispatch_no_users, walk_task_sets
 from swarmproof.load.own_options import own_name
 from swarmproof.load.rehearsal.console import DebuggerConsole
 from swarmproof.load.rehearsal.hooks import Rehearsal
@@ -36,7 +39,7 @@ class _Listeners:
     def __init__(self, job: TryJob) -> None:
         self._job, self._journal = job, Journal(is_verbose=job.is_verbose)
         self._limits = TimeLimits(job.task_timeout_s)
-        self._environment: Any = None
+        self._environment: Environment  # set at `init`
         self._users: Any = None  # the greenlet that runs them
 
     def install(self) -> None:
@@ -57,8 +60,8 @@ class _Listeners:
         Rehearsal.is_debugged = True
         self._journal.flush()
 
-    def _before_init(self, environment: Any, **_: Any) -> None:
-        self._environment, options = environment, environment.parsed_options
+    def _before_init(self, environment: Environment, **_: Any) -> None:
+        self._environment, options = environment, options_of(environment)
         for name, value in _WITHOUT_LOAD.items():
             if hasattr(options, own_name(options, name)):
                 setattr(options, own_name(options, name), value)
@@ -66,10 +69,10 @@ class _Listeners:
         self._journal.is_partial = bool(self._job.task or options.tags or options.exclude_tags or options.user_classes)
         watch_failures(environment.stats, self._journal.on_logged_failure)
 
-    def _after_init(self, environment: Any, **_: Any) -> None:
-        environment.shape_class, environment.dispatcher_class = None, NoUsers
-        environment.parsed_options.run_time = None
-        environment.swarmproof.measures_latency = environment.scheduler.is_enabled = False
+    def _after_init(self, environment: Environment, **_: Any) -> None:
+        dispatch_no_users(environment)
+        options_of(environment).run_time = None
+        COMMANDER.require(environment).measures_latency = SCHEDULER.require(environment).is_enabled = False
         INTERCEPTORS.append(self._journal.on_http_call)
         subscribe(lambda _: None)  # interceptors are called only while there is a subscriber
         prepend_listener(events.test_start, self._before_test_start)
@@ -84,18 +87,18 @@ class _Listeners:
             self._users = gevent.spawn(self._run_users)
 
     def _run_users(self) -> None:
-        handlers = self._environment.runner.custom_messages.values()
+        handlers = runner_of(self._environment).custom_messages.values()
         self._journal.expects_messages = any(is_script_function(handler) for handler, _ in handlers)
         rehearse_users(self._environment, self._job, self._journal, self._limits)
-        self._environment.runner.quit()
+        runner_of(self._environment).quit()
 
     def _on_stopping(self, **_: Any) -> None:
         if self._users not in (None, gevent.getcurrent()):  # the script ends the test
             self._users.kill()
-            after_listeners(events.test_stop, lambda **_: gevent.spawn(self._environment.runner.quit))
+            after_listeners(events.test_stop, lambda **_: gevent.spawn(runner_of(self._environment).quit))
 
     def _finish(self, **_: Any) -> None:
-        journal, extension = self._journal, self._environment.swarmproof
+        journal, extension = self._journal, COMMANDER.require(self._environment)
         for place, raised in extension.recorded().evidence.raised.items() if extension.run else ():
             if (place.exception, place.line) not in journal.reported:  # in a listener, greenlet or thread
                 with journal.step(place.task) as step:

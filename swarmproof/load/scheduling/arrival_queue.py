@@ -18,6 +18,7 @@ from typing import Final
 
 from gevent import get_hub, getcurrent
 
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.timing.arrivals import Arrivals, Share
 from swarmproof.load.timing.due_timer import DueTimer
 
@@ -139,3 +140,7 @@ class ArrivalQueue:
             except Exception:
                 logger.exception("an arrival could not be issued")
         self._arm()
+
+
+#: This process's arrivals, during a test with a rate of requests.
+ARRIVAL_QUEUE: Final = EnvironmentState[ArrivalQueue]("open_load")

@@ -7,9 +7,11 @@ from typing import Any, Final
 import gevent
 from gevent.event import Event
 from locust import runners
+from locust.env import Environment
 from locust.runners import STATE_MISSING, STATE_RUNNING, MasterRunner
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.membership.heartbeats import is_silent
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.run_settings import RunSettings
@@ -36,12 +38,12 @@ class Coordinator:
 
     def __init__(
         self,
-        environment: Any,
+        environment: Environment,
         profile: LoadProfile,
         send: Callable[[str, dict[str, Any]], None],
         on_origin: Callable[[int], None] | None,
     ) -> None:
-        self._runner, self._send, self._on_origin = environment.runner, send, on_origin
+        self._runner, self._send, self._on_origin = runner_of(environment), send, on_origin
         self._is_alone = not isinstance(self._runner, MasterRunner)
         parsed = environment.parsed_options
         self._ready_within_ns = RunSettings.of(parsed).ready_within_s * NS_PER_S
@@ -82,7 +84,7 @@ class Coordinator:
             if group.done_ns is None and (status.is_done or (status.ended_seats and not status.users)):
                 self._has_news.set()
             group.note(worker, status)
-            if name != COMMON and not self._is_alone and (node := self._runner.clients.get(worker)):
+            if name != COMMON and isinstance(self._runner, MasterRunner) and (node := self._runner.clients.get(worker)):
                 node.user_classes_count[name] = status.users  # Locust's next report can be three seconds away
             if is_periodic:
                 group.repeat_if_missed(worker)
@@ -127,7 +129,7 @@ class Coordinator:
 
     def _workers(self) -> tuple[list[str], list[str]]:
         """Return the heard workers and the silent ones."""
-        if self._is_alone:
+        if not isinstance(self._runner, MasterRunner):
             return [_LOCAL], []
         nodes = [node for node in self._runner.clients.all if node.state != STATE_MISSING]
         return [node.id for node in nodes if not is_silent(node)], [node.id for node in nodes if is_silent(node)]

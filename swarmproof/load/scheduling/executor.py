@@ -1,16 +1,19 @@
 """The base of the executors, each of which runs one group of the load profile in one process."""
 
+from __future__ import annotations
+
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from gevent.event import Event
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.gate import ClassTally, Gate
@@ -21,6 +24,9 @@ from swarmproof.records.loads.load import DEFAULT_STOP_TIMEOUT_S
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED, TASKS_WITH_REQUEST
 from swarmproof.records.recorder import recorder
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: How often an executor looks whether its last work is done.
 _LOOK_EVERY_S: Final = 0.005
@@ -34,7 +40,9 @@ class Executor:
     `notify` makes the participant send a status soon. With `has_neighbors`, the test may outlast this group.
     """
 
-    def __init__(self, environment: Any, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool) -> None:
+    def __init__(
+        self, environment: Environment, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool
+    ) -> None:
         self.environment, self.group, self.notify, self._has_neighbors = environment, group, notify, has_neighbors
         self.scheduled = frozenset(group.classes) - frozenset(group.unscheduled)
         self.pool = None if group.is_common else UserPool(environment, group, self.on_leave)
@@ -88,7 +96,7 @@ class Executor:
 
     def tick(self) -> None:
         """Is called several times a second, once Locust has started its first users."""
-        status, runner = self.state, self.environment.runner
+        status, runner = self.state, runner_of(self.environment)
         if self.pool is None:
             users = (greenlet.args[0] for greenlet in runner.user_greenlets if greenlet.args)
             has_users = any(map(self.schedules, users))
@@ -214,7 +222,7 @@ class Executor:
             self._has_order.wait(min(left_ns / NS_PER_S, 1.0))
 
     def _stop_common_users(self) -> None:
-        runner = self.environment.runner
+        runner = runner_of(self.environment)
         running = runner.user_classes_count
         runner.stop_users({name: running[name] for name in self.group.classes})
 

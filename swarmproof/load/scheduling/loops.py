@@ -4,10 +4,12 @@ Counted tasks come from a stock that the coordinator fills. The process asks for
 few ticks. So a quick one never waits for the master, and one that slows down returns what the others can run sooner.
 """
 
+from __future__ import annotations
+
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
@@ -17,6 +19,9 @@ from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import SHARED, Order, Status
 from swarmproof.records.loads.profile import LoadGroup
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: A stock lasts for so many ticks: longer than a message to a busy master and back, and little to lose with a worker.
 _STOCK_TICKS: Final = 3
@@ -53,7 +58,9 @@ class _Stock:
 class ClosedLoop(Executor):
     """Follows the stages of users, and counts iterations. The common group has only the latter."""
 
-    def __init__(self, environment: Any, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool) -> None:
+    def __init__(
+        self, environment: Environment, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool
+    ) -> None:
         super().__init__(environment, group, notify, has_neighbors=has_neighbors)
         self._is_counted, self._is_per_user = group.iterations > 0, group.iterations_per_user > 0
         self._stocks: defaultdict[int, _Stock] = defaultdict(_Stock)

@@ -8,8 +8,10 @@ from typing import Any, Final
 import gevent
 from gevent.event import Event
 from gevent.pool import Group
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.scheduling.executor import Executor, wait_until
 from swarmproof.load.scheduling.loops import ClosedLoop
@@ -31,8 +33,8 @@ Statuses = dict[str, dict[str, Any]]
 class Participant:
     """Takes part in one test. Create it during `test_start`."""
 
-    def __init__(self, environment: Any, profile: LoadProfile, send: Callable[[Statuses], None]) -> None:
-        self._runner, self._send = environment.runner, send
+    def __init__(self, environment: Environment, profile: LoadProfile, send: Callable[[Statuses], None]) -> None:
+        self._runner, self._send = runner_of(environment), send
         groups = profile.groups
         self.executors = {
             group.name: _executor_class(group)(

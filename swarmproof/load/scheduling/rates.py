@@ -4,17 +4,20 @@ Work counts from the time at which its arrival was due. If all users are busy th
 time.
 """
 
+from __future__ import annotations
+
 import logging
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from gevent import getcurrent
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.scheduling.arrival_queue import MAX_PER_TURN, ArrivalQueue
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
@@ -31,6 +34,9 @@ from swarmproof.records.measurements.evidence import (
 )
 from swarmproof.records.recorder import recorder
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 logger = logging.getLogger(__name__)
 
 #: Starts that wait for one class while another has free users, at 40 bytes each. Older ones are dropped.
@@ -42,7 +48,9 @@ LATE_NS: Final = 250_000_000
 class RateExecutor(Executor):
     """Keeps this process's share of the arrivals, and counts what becomes of them."""
 
-    def __init__(self, environment: Any, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool) -> None:
+    def __init__(
+        self, environment: Environment, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool
+    ) -> None:
         super().__init__(environment, group, notify, has_neighbors=has_neighbors)
         schedule = schedule_for(group, environment.parsed_options)
         assert schedule is not None
@@ -102,7 +110,7 @@ class RateExecutor(Executor):
         return self._arrivals.next_due_ns() is None and not self._backlog()
 
     def _count_users(self) -> int:
-        running = self.environment.runner.user_classes_count
+        running = runner_of(self.environment).user_classes_count
         return sum(running.get(name, 0) for name in self.scheduled)
 
     def _report(self) -> None:
@@ -117,7 +125,9 @@ class RateExecutor(Executor):
 class RequestRate(RateExecutor):
     """The clients of swarmproof's users, and the engine, take an arrival from `queue` for each request."""
 
-    def __init__(self, environment: Any, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool) -> None:
+    def __init__(
+        self, environment: Environment, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool
+    ) -> None:
         super().__init__(environment, group, notify, has_neighbors=has_neighbors)
         self.queue = ArrivalQueue(self._arrivals)
         self.queue.on_give_back = self._report
@@ -161,7 +171,9 @@ class TaskRate(RateExecutor):
     take them, quick classes would absorb the starts of a stalled one, and nothing would be late.
     """
 
-    def __init__(self, environment: Any, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool) -> None:
+    def __init__(
+        self, environment: Environment, group: LoadGroup, notify: Callable[[], None], *, has_neighbors: bool
+    ) -> None:
         super().__init__(environment, group, notify, has_neighbors=has_neighbors)
         self._classes: defaultdict[str, _UserClass] = defaultdict(_UserClass)
         self._only_class = self._classes[min(self.scheduled)] if len(self.scheduled) == 1 else None

@@ -8,12 +8,15 @@ from typing import Any, Final
 
 import gevent
 from locust import TaskSet, events
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.environment_state import COMMANDER, SCHEDULER
 from swarmproof.load.fleet.load_control.profiles import checked_profile, profile_of
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership.dispatch import around_start, dispatch_only
 from swarmproof.load.locust_adapter.tags import is_emptied_by_tags
@@ -22,6 +25,7 @@ from swarmproof.load.locust_adapter.users import STOPPING, set_state
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.own_options import is_planned
 from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.scheduling.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.load.scheduling.coordinator import Coordinator
 from swarmproof.load.scheduling.executor import Executor
 from swarmproof.load.scheduling.gate import Gate
@@ -48,8 +52,8 @@ READY_WITHIN_S: Final = 30.0
 class Scheduler:
     """Runs the load profile of one test after another. It stays idle in a plain closed load."""
 
-    def __init__(self, environment: Any) -> None:
-        self._environment, self._runner = environment, environment.runner
+    def __init__(self, environment: Environment) -> None:
+        self._environment, self._runner = environment, runner_of(environment)
         self._is_master = isinstance(self._runner, MasterRunner)
         self._is_worker = isinstance(self._runner, WorkerRunner)
         #: False in `swarmproof try`, which starts users and tasks itself.
@@ -217,17 +221,17 @@ class Scheduler:
             names = ", ".join(group.name for group in self.profile.class_groups)
             logger.info("a Load starts the users of %s; -u and Locust's ramp do not include them", names)
             dispatch_only(self._runner, common.classes if common else ())
-        timer = getattr(getattr(environment, "swarmproof", None), "timer", None)  # Locust as a library has none
+        timer = commander.timer if (commander := COMMANDER.get(environment)) else None  # Locust as a library has none
         self._coordinator = Coordinator(environment, self.profile, self._send_order, timer.begin if timer else None)
         if timer:
             timer.follow(self)
-        if getattr(environment.shape_class, "ends_at_run_time", False) and environment.parsed_options.run_time:
-            self.limit(environment.parsed_options.run_time)
+        if getattr(environment.shape_class, "ends_at_run_time", False) and options_of(environment).run_time:
+            self.limit(options_of(environment).run_time)
 
     def _participate(self) -> None:
         self._participant = Participant(self._environment, self.profile, self._send_statuses)
         if isinstance(common := self._participant.executors.get(COMMON), RequestRate):
-            self._environment.open_load = common.queue
+            ARRIVAL_QUEUE.set(self._environment, common.queue)
 
     def _refuse(self, mistake: Exception) -> None:
         """For a mistake in the start form or a shape. Users that cannot report it would run without any limit."""
@@ -243,7 +247,7 @@ class Scheduler:
             gevent.spawn(self._runner.stop if environment.web_ui else self._runner.quit)
 
     def _stop(self, **_: Any) -> None:
-        self._environment.open_load = None
+        ARRIVAL_QUEUE.clear(self._environment)
         for part in (self._coordinator, self._participant):
             if part:
                 part.stop()
@@ -300,7 +304,7 @@ class Scheduler:
             self._coordinator.note(worker, message["groups"], is_periodic=is_periodic)
 
 
-def _valid_profile(environment: Any) -> LoadProfile:
+def _valid_profile(environment: Environment) -> LoadProfile:
     """Raises LoadError or OptionMistake."""
     check_options(environment.parsed_options)
     profile = checked_profile(environment)
@@ -312,8 +316,8 @@ def _valid_profile(environment: Any) -> LoadProfile:
     return profile
 
 
-def _on_init(environment: Any, **_: Any) -> None:
-    environment.open_load = None
+def _on_init(environment: Environment, **_: Any) -> None:
+    ARRIVAL_QUEUE.clear(environment)
     if environment.runner is None:
         return
     if getattr(environment.parsed_options, "headless", False):
@@ -321,8 +325,9 @@ def _on_init(environment: Any, **_: Any) -> None:
             _valid_profile(environment)
         except (LoadError, OptionMistake) as mistake:
             raise SystemExit(f"locust: error: {mistake}") from None
-    environment.scheduler = Scheduler(environment)
-    environment.scheduler.listen()
+    scheduler = Scheduler(environment)
+    SCHEDULER.set(environment, scheduler)
+    scheduler.listen()
 
 
 events.init.add_listener(_on_init)

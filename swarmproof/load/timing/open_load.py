@@ -4,14 +4,17 @@ A request is meant to be sent when its arrival is due. If all users are busy the
 it would for a person who came at that moment. `swarmproof.load.scheduling` provides the arrivals.
 """
 
+from __future__ import annotations
+
 import zlib
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from gevent import getcurrent
 
 from swarmproof.load import options
+from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.task_starts import (
     add_wait,
     lateness_ns,
@@ -20,13 +23,16 @@ from swarmproof.load.locust_adapter.task_starts import (
     take_wait_ns,
 )
 from swarmproof.load.locust_adapter.users import wait_interruptibly
-from swarmproof.load.scheduling.arrival_queue import ArrivalQueue
+from swarmproof.load.scheduling.arrival_queue import ARRIVAL_QUEUE, ArrivalQueue
 from swarmproof.load.timing.arrivals import Schedule
 from swarmproof.load.timing.own_work import MIN_WORK_NS
 from swarmproof.load.timing.pace import Pace
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.group_blocks import current_clocks
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 _OPTIONS: Final = ("rate", "rate_counts", "arrivals", "max_lateness", "arrivals_seed", "iterations")
 options.offer(*_OPTIONS)
@@ -156,7 +162,7 @@ class TaskPace(Pace):
 
 
 def _executor_of(user: Any) -> Any:
-    scheduler = getattr(user.environment, "scheduler", None)
+    scheduler = SCHEDULER.get(user.environment)
     return scheduler.executor_of(user) if scheduler else None
 
 
@@ -171,10 +177,9 @@ def has_rate(user: Any) -> bool:
     return bool((executor := _executor_of(user)) and executor.group.rate_stages)
 
 
-def of(environment: Any) -> ArrivalQueue | None:
+def of(environment: Environment) -> ArrivalQueue | None:
     """Return this process's arrivals during a test with a rate of requests, and otherwise None."""
-    queue: ArrivalQueue | None = getattr(environment, "open_load", None)
-    return queue
+    return ARRIVAL_QUEUE.get(environment)
 
 
 def check_options(parsed_options: Any) -> None:

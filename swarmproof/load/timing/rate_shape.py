@@ -13,8 +13,10 @@ import logging
 from typing import Any, ClassVar, Final
 
 from locust import LoadTestShape
+from locust.env import Environment
 
 from swarmproof.load.fleet import attachment  # noqa: F401  (records the lateness and the drops of stock users)
+from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.own_options import own_name
 from swarmproof.load.scheduling import scheduler  # noqa: F401  (offers --rate, and runs it)
 from swarmproof.load.timing.arrivals import CONSTANT, KINDS
@@ -76,17 +78,17 @@ class RateShape(LoadTestShape):
             self._give_back()
             return None
         options = self._environment.parsed_options
-        if self._environment.scheduler.is_done:
+        if SCHEDULER.require(self._environment).is_done:
             return None
         users = self.users or getattr(options, "num_users", None) or 1
         return users, float(self.spawn_rate or getattr(options, "spawn_rate", None) or users)
 
     @property
-    def _environment(self) -> Any:
+    def _environment(self) -> Environment:
         assert self.runner is not None, "Locust attaches the runner before it asks"
         return self.runner.environment
 
-    def _take_over(self, environment: Any) -> None:
+    def _take_over(self, environment: Environment) -> None:
         """Put the stages where `--rate` is read, here and (as options travel with the users) in the workers."""
         options = environment.parsed_options
         if self._before:

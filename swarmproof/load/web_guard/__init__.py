@@ -9,6 +9,7 @@ import functools
 from typing import Any
 
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.web.application import wrap_application
@@ -25,7 +26,7 @@ def guard_web_ui() -> None:
     prepend_listener(events.init, _on_init)
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     # A program that uses Locust as a library without our options could allow no names, and keeps Locust's UI as it is.
     if (web_ui := environment.web_ui) and has_own_options(environment.parsed_options):
         # Around the whole application, so that it covers static files, errors and routes that are added later.

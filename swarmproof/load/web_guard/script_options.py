@@ -10,9 +10,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 from locust.util.timespan import parse_timespan
 
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.tags import are_tasks_filtered, unknown_tags
 from swarmproof.load.own_options import is_planned, own_name, own_option
 
@@ -74,7 +76,7 @@ _ONLY_EMPTY: Final = ("performance_report", "token_file")
 class ScriptOptions:
     """Create it before the first test, while the options are those of the command line."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._options = options = environment.parsed_options
         self._run_dir = own_name(options, "run_dir")
@@ -121,7 +123,7 @@ class ScriptOptions:
 
     def _why_refused(self, name: str, value: Any) -> str:
         environment = self._environment
-        if name in ("reset_stats", self._run_dir) and environment.runner.state in (STATE_SPAWNING, STATE_RUNNING):
+        if name in ("reset_stats", self._run_dir) and runner_of(environment).state in (STATE_SPAWNING, STATE_RUNNING):
             return f"{name} cannot be changed during a test; stop the test first"
         if name == self._run_dir and os.path.lexists(value):
             return f"{name} exists already; choose a new directory"

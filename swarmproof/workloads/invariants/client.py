@@ -4,6 +4,8 @@ Whether a 404 is the expected answer or a mistyped path shows only in what the f
 therefore records how it is used: whether its status is looked at, compared with its actual value, or its body is read.
 """
 
+from __future__ import annotations
+
 import ast
 import contextlib
 import re
@@ -12,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from types import FrameType
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 from urllib.parse import unquote, urlsplit
 
 import requests
@@ -25,6 +27,9 @@ from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.records.tracking.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 _DENIED: Final = (401, 403)
 _ABSENT: Final = (404, 410)
@@ -131,7 +136,7 @@ class _ErrorPage(Response):
 class InvariantClient(ReadClient):
     """Until `has_begun` is set, after the login, it behaves like the client of a reader."""
 
-    def __init__(self, environment: Any, host: str | None, user: Any, redirects: Sequence[str]) -> None:
+    def __init__(self, environment: Environment, host: str | None, user: Any, redirects: Sequence[str]) -> None:
         super().__init__(environment, host, user)
         self._redirects = redirects
         #: The paths that were read without a redirect.

@@ -1,5 +1,7 @@
 """`@invariant`: a function of the locustfile that checks the application's state after recovery."""
 
+from __future__ import annotations
+
 import contextlib
 import inspect
 import sys
@@ -8,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import takewhile
-from typing import Any, Final, NamedTuple, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, overload
 
 import gevent
 
@@ -36,6 +38,9 @@ from swarmproof.workloads.ledger.readers.read_client import (
     time_limit,
 )
 from swarmproof.workloads.ledger.readers.reading import DRAIN_S, LedgerFinalReader
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 F = TypeVar("F", bound=Callable[..., Any])
 Login = Callable[[Any], Any]
@@ -176,7 +181,7 @@ def _takes_client(title: str, function: Callable[..., Any]) -> bool:
     return bool(required) or "client" in signature.parameters
 
 
-def evaluate(one: Invariant, environment: Any) -> tuple[str, str]:
+def evaluate(one: Invariant, environment: Environment) -> tuple[str, str]:
     """Run an invariant. Returns its outcome (HELD, VIOLATED or UNDECIDED) and a message.
 
     With HELD, a message says why other instances of the application could not be checked.
@@ -193,7 +198,7 @@ def _repetitions(budget_s: float = _REPEATS_S) -> Iterator[int]:
 class _Evaluation:
     """Calls an invariant, and calls it again with new sessions if the application's instances may differ."""
 
-    def __init__(self, declared: Invariant, environment: Any) -> None:
+    def __init__(self, declared: Invariant, environment: Environment) -> None:
         self._declared = declared
         self._new_client = partial(InvariantClient, environment, declared.host, declared.user, declared.redirects)
         #: That of the first call.

@@ -14,12 +14,14 @@ from typing import Any, Final
 
 import gevent
 from locust import events
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.observing.observers import is_observing, observing
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
@@ -49,7 +51,7 @@ class LoadWatch:
         self._pages = pages
         #: Set by the first invariant, so that other scripts are spared the cost.
         self.is_wanted = False
-        self._environment: Any = None
+        self._environment: Environment  # set at `init`
         self._reset()
         prepend_listener(events.init, self._on_init)
 
@@ -76,7 +78,7 @@ class LoadWatch:
             has_changed_pages=bool(self._fetch(list(changed)).items() & changed.items()),
         )
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
+    def _on_init(self, environment: Environment, **_: Any) -> None:
         self._environment = environment
         if environment.runner is not None:
             environment.events.test_start.add_listener(self._on_test_start)
@@ -103,7 +105,7 @@ class LoadWatch:
             report = [redact(name), address, key[1], call.code == 201, is_doubtful, redact(place)]
             # Without workers the message is handled at once, and its greenlet must not join the script's open block.
             with contextlib.suppress(RPCError), unobserved():
-                self._environment.runner.send_message(_MESSAGE, report)
+                runner_of(self._environment).send_message(_MESSAGE, report)
 
     def _on_first_write(self, msg: Any, **_: Any) -> None:
         name, address, is_setup, has_created, is_doubtful, place = msg.data

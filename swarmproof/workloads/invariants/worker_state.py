@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from locust import events
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
@@ -67,7 +68,7 @@ class WorkerState:
         found = {name: ScriptState(function).fingerprints for name, function in self._functions().items()}
         return {(name, label): digest for name, prints in found.items() for label, digest in prints.items()}
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
+    def _on_init(self, environment: Environment, **_: Any) -> None:
         self._runner = environment.runner
         if not isinstance(self._runner, MasterRunner | WorkerRunner):
             return

@@ -11,6 +11,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import requests
 from locust import events
+from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction.known import remember_secret
@@ -120,7 +121,7 @@ class Mail:
         events.test_start.add_listener(lambda **_: self._tombstones.clear())
         events.init.add_listener(self._on_init)
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
+    def _on_init(self, environment: Environment, **_: Any) -> None:
         self._runner = environment.runner
         if isinstance(self._runner, MasterRunner):
             self._runner.register_message(_MESSAGE, lambda msg, **_: self._deliver(msg.data))

@@ -1,9 +1,11 @@
 """Calls a setup's function, and explains its failure. In `swarmproof try`, each of its two parts is a step."""
 
+from __future__ import annotations
+
 import contextlib
 import inspect
 from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from gevent import GreenletExit
 
@@ -16,6 +18,9 @@ from swarmproof.load.rehearsal.journal import script_lines
 from swarmproof.load.rehearsal.variables import script_frames
 from swarmproof.records.examples.exchange import safe_line
 from swarmproof.workloads.setups.client import SetupClient
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 
 class Declaration(NamedTuple):
@@ -30,7 +35,7 @@ class Declaration(NamedTuple):
 class FunctionCall:
     """The `SetupCall` of one function in one test."""
 
-    def __init__(self, declared: Declaration, environment: Any) -> None:
+    def __init__(self, declared: Declaration, environment: Environment) -> None:
         self._declared, self._client = declared, SetupClient(environment, declared.host, declared.user)
         self._generator: Any = None
         self.needs_clean_up = False

@@ -1,12 +1,17 @@
 """The client of a setup: that of a reader, in which every error status raises unless the script expects it."""
 
-from typing import Any, Final
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
 from swarmproof.load.fleet.observing.exchanges import RawExchange
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, ReadClient, ReadError, Response
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: One request may fill a database. The clients need a finite timeout.
 _UNLIMITED_S: Final = 7 * 24 * 3600.0
@@ -42,7 +47,7 @@ class _CaughtResponse(Response):
 class SetupClient(ReadClient):
     names_causes = True
 
-    def __init__(self, environment: Any, host: str | None, user: Any) -> None:
+    def __init__(self, environment: Environment, host: str | None, user: Any) -> None:
         super().__init__(environment, host, user)
         self.reply_within_s = _UNLIMITED_S
         #: The latest request of any protocol.

@@ -12,6 +12,7 @@ import gevent
 import gevent.event
 import requests
 from locust import HttpUser, constant, events, task
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof import invariant
@@ -98,7 +99,7 @@ for name, function in {
 
 
 @events.init.add_listener
-def prepare(environment: Any, **_: Any) -> None:
+def prepare(environment: Environment, **_: Any) -> None:
     at_init["pid"] = os.getpid()
     if isinstance(environment.runner, WorkerRunner):
         in_workers["worker"] = True
@@ -106,7 +107,7 @@ def prepare(environment: Any, **_: Any) -> None:
 
 
 @events.test_start.add_listener
-def start(environment: Any, **_: Any) -> None:
+def start(environment: Environment, **_: Any) -> None:
     mixed["limit"] = LIMIT + os.getpid()
     if not isinstance(environment.runner, WorkerRunner):
         gevent.spawn(quit_after_tasks, environment.runner)

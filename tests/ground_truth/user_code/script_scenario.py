@@ -17,6 +17,7 @@ import gevent.pool
 import locust
 from gevent import monkey
 from locust import events, task
+from locust.env import Environment
 from locust.exception import StopUser
 from locust.runners import MasterRunner
 from requests.adapters import HTTPAdapter
@@ -129,7 +130,7 @@ class Background(Rounds, locust.HttpUser):
 
 
 @events.test_start.add_listener
-def fail_in_master(environment: Any, **_: Any) -> None:
+def fail_in_master(environment: Environment, **_: Any) -> None:
     if isinstance(environment.runner, MasterRunner):
         gevent.spawn_later(0.1, fail, "master")
 

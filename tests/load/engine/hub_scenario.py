@@ -6,6 +6,7 @@ from typing import Any
 
 import gevent
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.readiness import HubReadiness
@@ -28,7 +29,7 @@ def _options(parser: Any, **_: Any) -> None:
 
 
 @events.test_start.add_listener
-def _start(environment: Any, **_: Any) -> None:
+def _start(environment: Environment, **_: Any) -> None:
     engine = engine_of_this_thread()
     if environment.parsed_options.hub_readiness:
         engine._new_readiness = HubReadiness

@@ -9,9 +9,11 @@ from typing import Any
 
 import gevent
 from locust import User, constant, events, runners, task
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.fleet.environment_state import EXTENSION
 from swarmproof.load.fleet.processes import worker
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.recorder import recorder
@@ -23,11 +25,11 @@ if os.environ.get("CLOCKWORK_NO_SHARED_DISK"):
 if os.environ.get("CLOCKWORK_WATCHES_ITS_CPU"):
     runners.CPU_MONITOR_INTERVAL = 0.5
 
-    def tell(when: str, environment: Any) -> None:
-        loading = environment.swarmproof.loading
+    def tell(when: str, environment: Environment) -> None:
+        loading = EXTENSION.require(environment).loading
         print(f"polled at {when}: {loading.busy_poll.idle_ns() if loading else 0}", flush=True)
 
-    def watch(environment: Any, **_: Any) -> None:
+    def watch(environment: Environment, **_: Any) -> None:
         environment.events.test_stop.add_listener(lambda **_: tell("test_stop", environment))
         environment.events.quit.add_listener(lambda **_: tell("quit", environment))
 

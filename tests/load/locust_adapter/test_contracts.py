@@ -61,7 +61,7 @@ def restore(monkeypatch: pytest.MonkeyPatch) -> Restore:
 
 
 @pytest.fixture
-def environment(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+def environment(monkeypatch: pytest.MonkeyPatch) -> Iterator[Environment]:
     monkeypatch.setattr(sys, "argv", ["locust"])
     environment = Environment()
     runner = environment.create_local_runner()
@@ -69,7 +69,7 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     runner.greenlet.kill()
 
 
-def request(environment: Any, name: str = "/", exception: Exception | None = None) -> None:
+def request(environment: Environment, name: str = "/", exception: Exception | None = None) -> None:
     environment.events.request.fire(
         request_type="GET", name=name, response_time=5, response_length=1, exception=exception
     )
@@ -108,7 +108,7 @@ def test_our_fire_treats_exceptions_as_locusts_does(kind: type[Exception], resto
     assert len(reported) == (kind not in listeners.ENDINGS)
 
 
-def test_the_statistics_listener_is_recognized_and_intercepted(environment: Any) -> None:
+def test_the_statistics_listener_is_recognized_and_intercepted(environment: Environment) -> None:
     (listener,) = listeners.listeners_of(environment.events.request)
     assert listeners.feeds_statistics(listener, environment.runner)
     assert not listeners.feeds_statistics(listener, object())
@@ -143,7 +143,7 @@ def test_a_batch_equals_single_requests_in_every_field(monkeypatch: pytest.Monke
 
 
 @pytest.mark.parametrize("interruptible", [False, True])
-def test_only_a_waiting_user_is_stopped_at_once(interruptible: bool, environment: Any) -> None:
+def test_only_a_waiting_user_is_stopped_at_once(interruptible: bool, environment: Environment) -> None:
     started, release, seen = Event(), Event(), []
 
     class Waiter(User):
@@ -166,7 +166,7 @@ def test_only_a_waiting_user_is_stopped_at_once(interruptible: bool, environment
     assert seen == [True, True]
 
 
-def test_a_replaced_task_set_runs_and_all_its_think_time_is_seen(environment: Any, restore: Restore) -> None:
+def test_a_replaced_task_set_runs_and_all_its_think_time_is_seen(environment: Environment, restore: Restore) -> None:
     slept = []
 
     def sleep(_: Any, seconds: float) -> None:
@@ -199,7 +199,7 @@ def test_zero_think_time_is_recognized() -> None:
     assert [users.never_thinks(SimpleNamespace(wait_time=one)) for one in waits] == [True, True, False, False]
 
 
-def test_quit_goes_through_the_wrapped_stop(environment: Any) -> None:
+def test_quit_goes_through_the_wrapped_stop(environment: Environment) -> None:
     calls = []
 
     def wrapper(method: Callable[[], None]) -> None:
@@ -211,7 +211,7 @@ def test_quit_goes_through_the_wrapped_stop(environment: Any) -> None:
     assert calls == ["quit", "stop"]
 
 
-def test_the_cpu_monitor_uses_our_threshold_and_keeps_our_figure(environment: Any, restore: Restore) -> None:
+def test_the_cpu_monitor_uses_our_threshold_and_keeps_our_figure(environment: Environment, restore: Restore) -> None:
     measured = Event()
 
     def replace(**_: Any) -> None:
@@ -253,7 +253,7 @@ def test_a_worker_reports_on_demand_and_holds_spawning_until_init(monkeypatch: p
         master.close(0)
 
 
-def test_errors_are_filtered_and_request_names_are_not(environment: Any, restore: Restore) -> None:
+def test_errors_are_filtered_and_request_names_are_not(environment: Environment, restore: Restore) -> None:
     restore(StatsError, "parse_error", "to_name")
     restore(Runner, "log_exception")
     output.filter_errors(lambda text: text.replace("secret", "***"))
@@ -265,7 +265,7 @@ def test_errors_are_filtered_and_request_names_are_not(environment: Any, restore
     assert exception["msg"] == exception["traceback"] == "***"
 
 
-def test_the_start_form_and_the_html_report_can_be_edited(environment: Any, restore: Restore) -> None:
+def test_the_start_form_and_the_html_report_can_be_edited(environment: Environment, restore: Restore) -> None:
     restore(locust.html, "render_template_from")
     html_report.extend_html_report(lambda _: "<p>added-section</p>")
     web_ui = environment.create_web_ui("127.0.0.1", 0, delayed_start=True)
@@ -275,7 +275,7 @@ def test_the_start_form_and_the_html_report_can_be_edited(environment: Any, rest
 
 
 @pytest.mark.further
-def test_csv_files_are_complete_and_escaped(environment: Any, restore: Restore, tmp_path: Path) -> None:
+def test_csv_files_are_complete_and_escaped(environment: Environment, restore: Restore, tmp_path: Path) -> None:
     for owner in (StatsCSV, StatsCSVFileWriter):
         restore(owner, *(name for name, value in vars(owner).items() if inspect.isfunction(value)))
     locust_csv.escape_locust_csv.__wrapped__()

@@ -121,7 +121,7 @@ def factory_forms(certificate: tuple[str, str]) -> dict[str, dict[str, Any]]:
         made.load_verify_locations(cafile)
         return made
 
-    def set_on_instance(self: Any, environment: Any) -> None:
+    def set_on_instance(self: Any, environment: Environment) -> None:
         self.ssl_context_factory = lambda: make()  # noqa: PLW0108  # a plain function, which must stay unbound
         (FastHttpUser if isinstance(self, FastHttpUser) else locust.FastHttpUser).__init__(self, environment)
 

@@ -11,7 +11,9 @@ none of these: a plain load test                         no       no
 A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` with ours creates no files.
 """
 
-from typing import Any, Final
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.fleet.final_reading import declared_reads
 from swarmproof.load.fleet.load_control.profiles import profile_of
@@ -19,6 +21,9 @@ from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import MAX_NAMES
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: The options that need records, with their defaults.
 _RECORDING_OPTIONS: Final = {"run_dir": "", "metrics_port": "", "busy_poll": False, "max_names": MAX_NAMES}
@@ -32,12 +37,12 @@ def record_every_test() -> None:
     records_every_test = True
 
 
-def has_claims(environment: Any) -> bool:
+def has_claims(environment: Environment) -> bool:
     """Whether the test checks stored data or has thresholds."""
     return bool(declared_reads(environment.user_classes) or own_option(environment.parsed_options, "threshold"))
 
 
-def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> bool:
+def needs_verdict(environment: Environment, recorded: LatencyStore | None = None) -> bool:
     """Whether the test is more than a load test. After it, `recorded` shows whether there were replies to check."""
     checks_replies = any(getattr(user, "_checks_replies", False) for user in environment.user_classes)
     if recorded is not None and (one_way := recorded.evidence.one_way):
@@ -48,12 +53,12 @@ def needs_verdict(environment: Any, recorded: LatencyStore | None = None) -> boo
     return has_claims(environment) or checks_replies or has_option
 
 
-def needs_records(environment: Any) -> bool:
+def needs_records(environment: Environment) -> bool:
     """Whether the test gets a run directory."""
     return records_every_test or asks_for_records(environment)
 
 
-def asks_for_records(environment: Any) -> bool:
+def asks_for_records(environment: Environment) -> bool:
     """Whether its options or checks need a run directory, whatever has been imported."""
     options = environment.parsed_options
     has_option = any(own_option(options, name, default) != default for name, default in _RECORDING_OPTIONS.items())

@@ -13,12 +13,14 @@ from types import FrameType
 from typing import Any, Final, NoReturn
 
 import gevent
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.fleet.observing.script_exceptions import is_ours
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
 from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -37,15 +39,16 @@ class ScriptExit:
     """The exit that the script has asked for in this process."""
 
     def __init__(self) -> None:
-        self._environment: Any = None
+        self._environment: Environment  # set by `attach`
+        #: The process that called `attach`; 0 before that.
         self._pid = 0
-        self._needs_verdict: Callable[[Any], bool] = lambda _: False
+        self._needs_verdict: Callable[[Environment], bool] = lambda _: False
         #: The first code other than 0, or 0; None if the script has not asked to exit.
         self.code: int | None = None
         self._has_begun = self._is_stopping = self._is_quitting = self._skips_cleanup = False
         self._final_code: int | None = None
 
-    def attach(self, environment: Any, needs_verdict: Callable[[Any], bool]) -> None:
+    def attach(self, environment: Environment, needs_verdict: Callable[[Environment], bool]) -> None:
         """Call it before the script's listeners of `init`."""
         self._environment, self._pid, self._needs_verdict = environment, os.getpid(), needs_verdict
         after_listeners(environment.events.test_stop, self._after_test_stop)
@@ -65,7 +68,7 @@ class ScriptExit:
 
     def defer(self, error: SystemExit, hook: Any = None) -> bool:
         """Return whether the exit is put off. Otherwise the caller raises it. `hook` is the listener's event."""
-        if self._environment is None or self._pid != os.getpid():
+        if self._pid != os.getpid():
             return False
         is_ending = self.is_ending(hook)
         # A worker that exits during the test is a lost worker.
@@ -103,7 +106,7 @@ class ScriptExit:
 
     def _quit(self) -> None:
         def end() -> None:
-            self._environment.runner.quit()
+            runner_of(self._environment).quit()
             if self._environment.web_ui:
                 self._environment.web_ui.stop()
 

@@ -3,11 +3,13 @@
 The conclusion has a process of its own: it must not be patched by gevent, nor block the heartbeats of a master.
 """
 
+from __future__ import annotations
+
 import logging
 import os
 import subprocess
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, worst
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
@@ -26,6 +28,9 @@ from swarmproof.report.result import process_exit_code
 from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 logger = logging.getLogger("swarmproof.fleet")
 
 
@@ -39,7 +44,7 @@ class Judged(NamedTuple):
 class Verdicts:
     """The verdicts of all tests of one master or local runner. Under a supervisor it only passes on `--junit-xml`."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         junit = own_option(environment.parsed_options, "junit_xml")
         self._junit = Path(junit).absolute() if junit else None

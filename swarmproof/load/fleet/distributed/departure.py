@@ -9,9 +9,12 @@ from typing import Any, Final
 
 import gevent
 from gevent.event import Event
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
 from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
+from swarmproof.load.fleet.environment_state import SCHEDULER
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.membership.departure import before_shutdown
 from swarmproof.load.locust_adapter.run_time import SETUP_WITHIN_S, ignore_spawn_jobs
@@ -24,8 +27,8 @@ _LOOK_EVERY_S: Final = 0.02
 class Departure:
     """Create it at `init` in a worker."""
 
-    def __init__(self, environment: Any, slots: WorkerSlots) -> None:
-        self._environment, self._runner, self._slots = environment, environment.runner, slots
+    def __init__(self, environment: Environment, slots: WorkerSlots) -> None:
+        self._environment, self._runner, self._slots = environment, runner_of(environment), slots
         #: Whether the worker was still in a test when it was told to exit.
         self.was_in_test = False
         self._is_stopping = self._takes_no_users = False
@@ -69,14 +72,14 @@ class Departure:
             while self._runner.state not in (STATE_SPAWNING, STATE_RUNNING):
                 gevent.sleep(_LOOK_EVERY_S)
         self._takes_no_users = True
-        scheduler = self._environment.scheduler
+        scheduler = SCHEDULER.require(self._environment)
         common = scheduler.profile.common
         # Further users add no load to a rate, and the others need them before they can take its arrivals.
         self._slots.leave(at_once=bool(common and common.rate))
         scheduler.leave(self._stop_common_users)
 
     def _stop_common_users(self) -> None:
-        profile = self._environment.scheduler.profile
+        profile = SCHEDULER.require(self._environment).profile
         if profile.common and profile.common.iterations:  # these have had their time
             self._environment.stop_timeout = 0
         with_load = {group.name for group in profile.class_groups}

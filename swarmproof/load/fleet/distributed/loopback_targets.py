@@ -1,14 +1,19 @@
 """Detects workers on other machines that would send a loopback target's load to their own 127.0.0.1."""
 
+from __future__ import annotations
+
 import ipaddress
 import os
 import socket
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.targets.runtime.sockets.loopback import accepts, port_of
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 ADVICE: Final = "start the workers on the master's machine, or load an address that they can reach"
 
@@ -37,7 +42,7 @@ def this_network() -> str:
         return socket.gethostname()
 
 
-def hosts_of(environment: Any) -> list[str]:
+def hosts_of(environment: Environment) -> list[str]:
     """The addresses that the user classes load."""
     options, found = environment.parsed_options, set()
     for user in environment.user_classes:
@@ -48,7 +53,7 @@ def hosts_of(environment: Any) -> list[str]:
     return sorted(found)
 
 
-def unreachable_ports(environment: Any) -> list[int]:
+def unreachable_ports(environment: Environment) -> list[int]:
     """In a worker: return the users' loopback ports if the master is remote and none accepts connections.
 
     A port that accepts connections is assumed to be a tunnel to the target, and the result is then empty.

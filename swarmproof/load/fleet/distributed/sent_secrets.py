@@ -16,6 +16,7 @@ from typing import Any, Final, TypedDict
 
 import gevent
 from locust import events
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import STATE_MISSING, MasterRunner, WorkerRunner
 
@@ -60,7 +61,7 @@ def collect_sent_secrets() -> None:
     elif "--worker" in sys.argv:  # it learns only with the test whether logs are quoted
         _start(outbox.publish)
 
-    def on_init(environment: Any, **_: Any) -> None:
+    def on_init(environment: Environment, **_: Any) -> None:
         runner = environment.runner
         if isinstance(runner, WorkerRunner):
             outbox.listen(runner)
@@ -126,7 +127,7 @@ class Outbox:
         hooks.test_stop.add_listener(self._on_test_stop)
         hooks.report_to_master.add_listener(self._on_report)
 
-    def _on_test_start(self, environment: Any, **_: Any) -> None:
+    def _on_test_start(self, environment: Environment, **_: Any) -> None:
         self._is_wanted = RunSettings.of(environment.parsed_options).wants_sent_secrets
         self._is_testing = not self._is_local
         if self._is_wanted:

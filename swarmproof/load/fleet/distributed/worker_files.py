@@ -16,13 +16,16 @@ from types import CodeType
 from typing import Any, Final
 
 from locust import events
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import MasterRunner
 
 from swarmproof.core.portable.text import relative_path, with_slashes
 from swarmproof.core.redaction import redact
+from swarmproof.load.fleet.environment_state import PLAN_CONTEXT
 from swarmproof.load.fleet.joining.file_list import shortened
 from swarmproof.load.fleet.startup.used_files import is_installed
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.runtime.path_watch import LIST, MATCH, READ, WRITE, watch_paths
 from swarmproof.records.run.load_info import LoadInfo
@@ -96,8 +99,8 @@ class ProjectCopy:
         kept = (path for path in paths if "__pycache__" not in path and not path.startswith(("/dev/", "/proc/")))
         return {self._name(path): _version(path) for path in kept}
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
-        self._runner = environment.runner
+    def _on_init(self, environment: Environment, **_: Any) -> None:
+        self._runner = runner_of(environment)
         self._versions = self._snapshot()  # the master's import has written the same
         # After the locustfile's listeners, and before the last report, for which the final reads wait.
         environment.events.test_stop.add_listener(self._on_test_stop)
@@ -125,7 +128,7 @@ class _WorkerFiles:
         self._written: set[str] = set()
         self._blocks: dict[object, set[_Use]] = {}
         self._is_watching = False
-        self._environment: Any = None
+        self._environment: Environment | None = None
 
     def listen(self, runner: MasterRunner) -> None:
         self._environment = runner.environment
@@ -133,7 +136,7 @@ class _WorkerFiles:
 
     def load_info(self) -> LoadInfo:
         """The unsent files are written as the plan's `files` needs them."""
-        plan = getattr(self._environment, "plan_context", None)
+        plan = PLAN_CONTEXT.get(self._environment) if self._environment else None
         unsent = [redact(relative_path(path, plan.folder if plan else os.curdir)) for path in self._unsent]
         written = sorted(map(_shown, self._written))[:_MAX_RECORDED]
         return LoadInfo(unsent_files=shortened(unsent, _MAX_RECORDED), unfetched_files=written).without_empty()

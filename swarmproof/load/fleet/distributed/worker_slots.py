@@ -5,10 +5,12 @@ from collections import Counter
 from typing import Any, Final, NotRequired, TypedDict
 
 import gevent
+from locust.env import Environment
 from locust.exception import RPCError
 
 from swarmproof.load.fleet.observing.user_census import UserCensus
 from swarmproof.load.locust_adapter.membership.dispatch import StartUsers, around_spawn_jobs
+from swarmproof.load.locust_adapter.runners import worker_of
 from swarmproof.load.run_settings import RunSettings
 
 #: Worker to master: a `SlotReport`, as soon as users have ended. It is also under this key in each of Locust's reports.
@@ -30,8 +32,8 @@ class SlotReport(TypedDict):
 class WorkerSlots:
     """Create it at `init`, and call `start` for each recorded test."""
 
-    def __init__(self, environment: Any, census: UserCensus) -> None:
-        self._environment, self._runner, self._census = environment, environment.runner, census
+    def __init__(self, environment: Environment, census: UserCensus) -> None:
+        self._environment, self._runner, self._census = environment, worker_of(environment), census
         self._is_active = self._was_move = self._has_news = False
         self._settings = RunSettings()
         self._ended: Counter[str] = Counter()
@@ -95,7 +97,7 @@ class WorkerSlots:
         if self._has_news:
             self._has_news = False
             with contextlib.suppress(RPCError):  # the next report repeats it
-                self._runner.send_message(SLOTS, self._report())
+                self._runner.send_message(SLOTS, dict(self._report()))
 
     def _on_report(self, data: dict[str, Any], **_: Any) -> None:
         if self._is_active and self._settings.job:

@@ -1,11 +1,16 @@
 """The final reads, in Locust: after the load, every kind of `FinalReader` reads back what the users wrote."""
 
+from __future__ import annotations
+
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING
 
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
 from swarmproof.load.fleet.final_reading.stores import StoreReader
 from swarmproof.records.run_directory import RunDirectory
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 __all__ = ["FinalReadPhase", "begin_final_reads", "declared_reads"]
 
@@ -19,7 +24,7 @@ def declared_reads(user_classes: Sequence[type]) -> dict[str, list[str]]:
     return {one.kind: names for one in _kinds() if (names := one.declared(user_classes))}
 
 
-def begin_final_reads(environment: Any, run: RunDirectory) -> FinalReadPhase | None:
+def begin_final_reads(environment: Environment, run: RunDirectory) -> FinalReadPhase | None:
     """Prepare the final reads of the test that begins. Returns None if this process has nothing to read."""
     if not (kinds := [one for one in _kinds() if one.reads_in(environment)]):
         return None

@@ -9,12 +9,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from locust import events
+from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.load.fleet.final_reading.phase import FinalReader
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.jobs import ReadJob
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.histories.operations import OperationLog
@@ -39,7 +41,7 @@ class StoreReader(FinalReader):
         return [one.__name__ for one in user_classes if hasattr(one, "read_written")]
 
     @classmethod
-    def reads_in(cls, environment: Any) -> bool:
+    def reads_in(cls, environment: Environment) -> bool:
         """Return False also if the script's listeners may leave this process without a working client.
 
         They may close a shared connection after the load, or open it only in workers. A supervisor then starts a
@@ -62,7 +64,7 @@ class StoreReader(FinalReader):
             update_run_info(run, RunInfo(final_reads=reads))
 
 
-def read_back(environment: Any, run: RunDirectory) -> dict[str, Any]:
+def read_back(environment: Environment, run: RunDirectory) -> dict[str, Any]:
     """Read all stores in the run's history, and return `final_reads` of run.json. Raises HistoryError or OSError."""
     recorder.stop()
     stores = written_in(run)
@@ -74,7 +76,7 @@ def read_back(environment: Any, run: RunDirectory) -> dict[str, Any]:
 def read_instead_of_loading(job: ReadJob) -> None:
     """Make this process do the job's task and exit, when the `init` listeners of the locustfile have run."""
 
-    def on_init(environment: Any, **_: Any) -> None:
+    def on_init(environment: Environment, **_: Any) -> None:
         try:
             run = RunDirectory(Path(own_option(environment.parsed_options, "run_dir")))
             with publishing(run):
@@ -90,7 +92,7 @@ def read_instead_of_loading(job: ReadJob) -> None:
             events.init.add_listener(on_init)
 
 
-def _do_task(environment: Any, run: RunDirectory, task: Path) -> None:
+def _do_task(environment: Environment, run: RunDirectory, task: Path) -> None:
     """Read the stores in the supervisor's task file, and write the answers beside it. Raises OSError."""
     try:
         write_answers(task, _read_stores(environment, run, read_task(task)))
@@ -101,17 +103,17 @@ def _do_task(environment: Any, run: RunDirectory, task: Path) -> None:
             logging.getLogger("swarmproof.fleet").exception("the cleanup failed")
 
 
-def _classes_with(environment: Any, method: str) -> list[Any]:
-    known = (*environment.user_classes, *(environment.available_user_classes or {}).values())
+def _classes_with(environment: Environment, method: str) -> list[Any]:
+    known = (*environment.user_classes, *available_classes(environment).values())
     return [one for one in dict.fromkeys(known) if hasattr(one, method)]
 
 
-def _clean_up(environment: Any, run: RunDirectory) -> None:
+def _clean_up(environment: Environment, run: RunDirectory) -> None:
     if able := _classes_with(environment, "remove_written"):
         able[0].remove_written(environment, run)
 
 
-def _read_stores(environment: Any, run: RunDirectory, stores: Sequence[Written]) -> list[dict[str, Any]]:
+def _read_stores(environment: Environment, run: RunDirectory, stores: Sequence[Written]) -> list[dict[str, Any]]:
     log = OperationLog(run.operations_dir / f"{PROCESS}.msgpack", PROCESS)
     recorder.operations = log  # what `on_start` writes belongs to the history, too
     recorder.keep_events(run, PROCESS)
@@ -123,7 +125,7 @@ def _read_stores(environment: Any, run: RunDirectory, stores: Sequence[Written])
         log.close()
 
 
-def _read_store(environment: Any, run: RunDirectory, store: Written, log: OperationLog) -> dict[str, Any]:
+def _read_store(environment: Environment, run: RunDirectory, store: Written, log: OperationLog) -> dict[str, Any]:
     able = _classes_with(environment, "read_written")
     if store.writer is not None:
         able = [one for one in able if one.__name__ == store.writer.user_class]

@@ -1,12 +1,15 @@
 """A master's side of joining: it answers `swarmproof worker`, and decides which workers Locust hears from."""
 
+from __future__ import annotations
+
 import os
 import sys
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.fleet_key import key_environment
 from swarmproof.load.fleet.conclusion.claims import needs_records
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.messages import Decision, Failure, Introduction, OfferRequest, version_mismatch
@@ -17,11 +20,16 @@ from swarmproof.load.fleet.joining.variables import MasterVariables
 from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import filter_worker_messages, refuse_worker
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.load_kinds import DIFFERENT_FILES, DIFFERENT_SCRIPT
 from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run_directory import RunDirectory
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: The version that workers in other languages report. `swarmproof worker` could not replace them.
 _FOREIGN_WORKER: Final = -1
@@ -34,7 +42,7 @@ def admit_workers() -> None:
     is_master = "--master" in sys.argv or "LOCUST_MODE_MASTER" in os.environ
     used = UsedFiles() if is_master and key_environment() else None
 
-    def filter_of(environment: Any) -> MessageFilter:
+    def filter_of(environment: Environment) -> MessageFilter:
         if runs_locustfile(environment):
             return Admission(environment, start_folder, used, variables).allows
         # Locust would log an unknown message, and change its state to "stopped".
@@ -45,9 +53,13 @@ def admit_workers() -> None:
 
 class Admission:
     def __init__(
-        self, environment: Any, start_folder: Path, used: UsedFiles | None, variables: MasterVariables | None = None
+        self,
+        environment: Environment,
+        start_folder: Path,
+        used: UsedFiles | None,
+        variables: MasterVariables | None = None,
     ) -> None:
-        options = environment.parsed_options
+        options = options_of(environment)
         NOTICES.is_supervised = is_planned(options)
         self._environment = environment
         self._command = worker_command(options.master_bind_host, options.master_bind_port)
@@ -66,7 +78,7 @@ class Admission:
             if worker in self._mismatches and message.type == "spawning":
                 self._record_mismatch(worker)
             if message.type == messages.MISSING_VARIABLES:
-                if (run := self._environment.swarmproof.run) and isinstance(message.data, list):
+                if (run := self._run) and isinstance(message.data, list):
                     self._variables.record(run, printable(_host_of(worker)[:MAX_PEER_CHARS]), map(str, message.data))
                 return False
             return bool(message.type != messages.INTRODUCTION)  # a waiting worker repeats it
@@ -144,16 +156,22 @@ class Admission:
         NOTICES.show(f"a worker on {_host_of(worker)} was refused: {reason}")
         return Decision(refusal=reason, warnings=[])
 
+    @property
+    def _run(self) -> RunDirectory | None:
+        """Workers can send messages before `init` has attached the extension."""
+        commander = COMMANDER.get(self._environment)
+        return commander.run if commander else None
+
     def _record_mismatch(self, worker: str) -> None:
         host, mismatch = printable(_host_of(worker)[:MAX_PEER_CHARS]), self._mismatches[worker]
-        if (run := self._environment.swarmproof.run) and (run.path, host, mismatch) not in self._recorded:
+        if (run := self._run) and (run.path, host, mismatch) not in self._recorded:
             self._recorded.add((run.path, host, mismatch))
             kind = DIFFERENT_SCRIPT if mismatch.is_other_version else DIFFERENT_FILES
             text = printable(f"a worker on {host} ran other code than the master: {mismatch.text}"[:MAX_PEER_CHARS])
             append_observation(run, Observation(kind, host, text))
 
     def _send(self, worker: str, kind: str, data: object) -> None:
-        self._environment.runner.send_message(kind, data, client_id=worker)
+        runner_of(self._environment).send_message(kind, data, client_id=worker)
 
 
 def _host_of(worker: str) -> str:

@@ -10,6 +10,7 @@ from typing import Any, Final, NoReturn
 import gevent
 import zmq
 from locust import events
+from locust.env import Environment
 from zmq.utils import z85
 from zmq.utils.monitor import parse_monitor_message
 
@@ -74,7 +75,7 @@ def checking_key(host: str, port: int) -> Iterator[None]:
         greenlet.kill(block=False)
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     if environment.parsed_options is not None:  # the environment of a program that uses Locust as a library is not ours
         take_key()
     if key_environment() and (socket := socket_of(environment.runner)) and socket.mechanism != zmq.CURVE:

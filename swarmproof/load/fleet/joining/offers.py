@@ -10,6 +10,7 @@ from typing import Any
 from uuid import uuid4
 
 from locust import argument_parser
+from locust.env import Environment
 
 from swarmproof.core.details import wants_details
 from swarmproof.load.fleet.joining.channel import usable_key
@@ -29,6 +30,7 @@ from swarmproof.load.fleet.joining.notices import NOTICES
 from swarmproof.load.fleet.joining.scripts import locustfiles_of
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
 from swarmproof.load.fleet.startup.used_files import FEED_FILES, UsedFiles, import_roots, is_built_in, user_modules
+from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.records.plain_text import printable
 from swarmproof.targets.runtime.errors import TargetError
@@ -37,8 +39,8 @@ from swarmproof.targets.runtime.errors import TargetError
 class Offers:
     """Create it when the locustfiles have been imported. `used` has watched that, if their files may be sent."""
 
-    def __init__(self, environment: Any, start_folder: Path, used: UsedFiles | None) -> None:
-        options = environment.parsed_options
+    def __init__(self, environment: Environment, start_folder: Path, used: UsedFiles | None) -> None:
+        options = options_of(environment)
         self.master_id = uuid4().hex
         self._run_folder = own_option(options, "run_dir") if is_planned(options) else ""
         self._lists_all = wants_details() or own_option(options, "details")

@@ -1,14 +1,19 @@
 """Describes the script of a Locust process, and compares a worker's with the master's."""
 
+from __future__ import annotations
+
 import hashlib
 from contextlib import suppress
 from importlib import resources
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.messages import Script
 from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE, is_installed, user_modules
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 
 class ScriptMismatch(NamedTuple):
@@ -18,7 +23,7 @@ class ScriptMismatch(NamedTuple):
     is_other_version: bool = False
 
 
-def locustfiles_of(environment: Any, start_folder: Path) -> list[Path]:
+def locustfiles_of(environment: Environment, start_folder: Path) -> list[Path]:
     """`start_folder` is the working directory before the script could change it."""
     return [start_folder / file for file in environment.parsed_locustfiles or ()]
 
@@ -36,7 +41,7 @@ def is_copy_of_scenario(file: Path) -> bool:
     return bool(digest) and digest == digest_of(file)
 
 
-def describe_script(environment: Any, start_folder: Path) -> Script:
+def describe_script(environment: Environment, start_folder: Path) -> Script:
     files = locustfiles_of(environment, start_folder)
     known = {file.stem for file in files}
     return Script(

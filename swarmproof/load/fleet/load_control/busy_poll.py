@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from gevent import get_hub
 from locust import runners
+from locust.env import Environment
 
 from swarmproof.load.locust_adapter.runners import set_cpu_usage, set_cpu_warning_threshold
 
@@ -41,7 +42,7 @@ def add_options(parser: Any) -> None:
 class BusyPoll:
     """Keeps this process's event loop polling between `start` and `stop`. Both may be called repeatedly."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._watcher: Any = None
         self._loop: Any = None
         self._round = 0
@@ -73,7 +74,7 @@ class BusyPoll:
             self._watcher.close()
             self._watcher = None
 
-    def _on_usage(self, environment: Any, cpu_usage: float, **_: Any) -> None:
+    def _on_usage(self, environment: Environment, cpu_usage: float, **_: Any) -> None:
         """Subtract the polling from the CPU usage that Locust shows and reports to the master."""
         before_ns, since_ns = self._last_sample
         self._last_sample = self._idle_ns, monotonic_ns()

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from locust import HttpUser
+from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.fast_requests.obstacles import find_obstacle
@@ -32,12 +33,12 @@ def is_requested(options: Any) -> bool:
     return bool(own_option(options, "fast_requests", False))
 
 
-def would_help(environment: Any) -> bool:
+def would_help(environment: Environment) -> bool:
     """Whether the test has an `HttpUser` and lacks the option, and nothing in this process would prevent its use."""
     return not is_requested(environment.parsed_options) and _has_http_user(environment) and not find_obstacle()
 
 
-def on_test_start(environment: Any, **_: Any) -> None:
+def on_test_start(environment: Environment, **_: Any) -> None:
     """Apply the master's choice. It must follow the listener that starts the recorder."""
     options = environment.parsed_options
     if not isinstance(environment.runner, WorkerRunner):
@@ -51,7 +52,7 @@ def on_test_start(environment: Any, **_: Any) -> None:
         _report(Obstacle("HttpUser", "is the base of no user class"))
 
 
-def _has_http_user(environment: Any) -> bool:
+def _has_http_user(environment: Environment) -> bool:
     return any(issubclass(user_class, HttpUser) for user_class in environment.user_classes)
 
 

@@ -8,6 +8,7 @@ import gevent
 from gevent import get_hub
 from gevent.event import Event
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 
@@ -20,7 +21,7 @@ def interrupt_in_main_greenlet() -> None:
     events.init.add_listener(_on_init)
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     # A custom handler is left in place.
     if runs_locustfile(environment) and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         # Python does not see gevent's handler, so a newer Locust would replace it with one that works only once.

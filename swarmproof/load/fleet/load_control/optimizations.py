@@ -4,6 +4,7 @@ import logging
 from dataclasses import replace
 from typing import Any
 
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
@@ -21,7 +22,7 @@ def listen(events: Any) -> None:
     events.test_start.add_listener(_note_unused)
 
 
-def _share_switch(environment: Any, **_: Any) -> None:
+def _share_switch(environment: Environment, **_: Any) -> None:
     settings = RunSettings.of(options := environment.parsed_options)
     if isinstance(environment.runner, WorkerRunner):
         follow_master(is_off=settings.no_optimizations)

@@ -7,15 +7,17 @@ SIGTERM, Locust writes no HTML report and its web UI is gone.
 import math
 import time
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
 import gevent
 from gevent.pool import Group
+from locust.env import Environment
 from locust.runners import STATE_SPAWNING
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.environment_state import PLAN_CONTEXT, SCHEDULER, LoadScheduler
 from swarmproof.load.fleet.load_control.profiles import profile_of
-from swarmproof.load.fleet.startup.jobs import PlanContext
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.run.read_protocol import end_load_file
 from swarmproof.records.run_directory import RunDirectory
@@ -25,44 +27,38 @@ WARM: Final = "swarmproof_warm"
 _LOOK_EVERY_S: Final = 0.25
 
 
-def _plan_of(environment: Any) -> PlanContext | None:
-    """Return None without a supervisor."""
-    context: PlanContext | None = getattr(environment, "plan_context", None)
-    return context
-
-
-def stages_s(environment: Any) -> float | None:
+def stages_s(environment: Environment) -> float | None:
     """Return the length of the stages if they end this test. A load shape has its own end."""
     return None if environment.shape_class else profile_of(environment).length_s
 
 
-def warm_up_s(environment: Any) -> float:
+def warm_up_s(environment: Environment) -> float:
     """Return the length of the plan's warm-up; 0 if it has none, or if nothing would be left to measure."""
-    length_s = min(environment.parsed_options.run_time or math.inf, stages_s(environment) or math.inf)
-    return plan.warm_up_s if (plan := _plan_of(environment)) and plan.warm_up_s < length_s else 0.0
+    length_s = min(options_of(environment).run_time or math.inf, stages_s(environment) or math.inf)
+    return plan.warm_up_s if (plan := PLAN_CONTEXT.get(environment)) and plan.warm_up_s < length_s else 0.0
 
 
 class PlannedTimes:
     """The timers of one test in a master or local runner, from the start of its users until `cancel`."""
 
-    def __init__(self, environment: Any, end_warm_up: Callable[[], None], end_load: Callable[[], None]) -> None:
+    def __init__(self, environment: Environment, end_warm_up: Callable[[], None], end_load: Callable[[], None]) -> None:
         self._environment, self._end_warm_up, self._end_load = environment, end_warm_up, end_load
         self._timers = Group()
 
     @property
-    def _scheduler(self) -> Any:
+    def _scheduler(self) -> LoadScheduler | None:
         """None in a plain closed load."""
-        scheduler = getattr(self._environment, "scheduler", None)
+        scheduler = SCHEDULER.get(self._environment)
         return scheduler if scheduler and scheduler.profile.is_scheduled else None
 
     def start(self, run: RunDirectory | None, start_ns: int) -> None:
         self.cancel()
         if self._scheduler:
-            self._timers.spawn(self._follow_scheduler)
-        if run and _plan_of(self._environment):
+            self._timers.spawn(self._follow_scheduler, self._scheduler)
+        if run and PLAN_CONTEXT.get(self._environment):
             if warm_s := warm_up_s(self._environment):
                 self._timers.spawn(self._warm_up, start_ns / NS_PER_S + warm_s)
-            if not self._environment.parsed_options.run_time:
+            if not options_of(self._environment).run_time:
                 self._timers.spawn(self._follow_supervisor, run)
 
     def cancel(self) -> None:
@@ -71,13 +67,13 @@ class PlannedTimes:
     @guarded
     def _warm_up(self, until_s: float) -> None:
         _sleep_until(until_s)
-        while self._environment.reset_stats and self._environment.runner.state == STATE_SPAWNING:
+        while self._environment.reset_stats and runner_of(self._environment).state == STATE_SPAWNING:
             gevent.sleep(_LOOK_EVERY_S)
         self._end_warm_up()
 
     @guarded
-    def _follow_scheduler(self) -> None:
-        if self._scheduler.wait():
+    def _follow_scheduler(self, scheduler: LoadScheduler) -> None:
+        if scheduler.wait():
             self._end_load()
 
     @guarded

@@ -1,9 +1,10 @@
 """Reads the load profile of a test from Locust's environment."""
 
-from typing import Any
-
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
+from swarmproof.load.fleet.environment_state import PLAN_CONTEXT
+from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.task_lists import why_endless, why_no_visits, why_unschedulable
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
@@ -21,9 +22,9 @@ def inspected_class(user_class: type) -> DeclaredClass:
     )
 
 
-def load_options(environment: Any) -> LoadOptions:
+def load_options(environment: Environment) -> LoadOptions:
     parsed, shape = environment.parsed_options, environment.shape_class
-    plan = getattr(environment, "plan_context", None)
+    plan = PLAN_CONTEXT.get(environment)
     shape_ends_with_rate = getattr(shape, "ends_with_rate", False)
     return LoadOptions(
         rate=str(own_option(parsed, "rate") or "").strip(),
@@ -38,11 +39,11 @@ def load_options(environment: Any) -> LoadOptions:
         holds_last_stage=not shape_ends_with_rate if shape else bool(plan and plan.holds_last_stage),
         overrides=plan.class_loads if plan else {},
         last_deadline_s=plan.last_deadline_s if plan else 0.0,
-        other_classes=tuple(environment.available_user_classes or ()),
+        other_classes=tuple(available_classes(environment)),
     )
 
 
-def checked_profile(environment: Any) -> LoadProfile:
+def checked_profile(environment: Environment) -> LoadProfile:
     """Return the profile of the test that is starting. A worker has it from its master. Raises LoadError."""
     if isinstance(environment.runner, WorkerRunner):
         return LoadProfile.from_json(RunSettings.of(environment.parsed_options).profile)
@@ -50,14 +51,14 @@ def checked_profile(environment: Any) -> LoadProfile:
     return resolve(list(map(inspected_class, classes)), load_options(environment))
 
 
-def _weightless_classes(environment: Any) -> list[type]:
+def _weightless_classes(environment: Environment) -> list[type]:
     """Return the classes that the command line chose, but Locust has removed."""
-    parsed, available = environment.parsed_options, environment.available_user_classes or {}
+    parsed, available = environment.parsed_options, available_classes(environment)
     chosen = () if getattr(parsed, "class_picker", False) else getattr(parsed, "user_classes", None) or available
     return [one for name, one in available.items() if name in chosen and declared_class(one).is_weightless]
 
 
-def profile_of(environment: Any) -> LoadProfile:
+def profile_of(environment: Environment) -> LoadProfile:
     """As `checked_profile`, but empty for an invalid load, which the scheduler refuses."""
     try:
         return checked_profile(environment)

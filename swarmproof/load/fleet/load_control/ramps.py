@@ -1,17 +1,18 @@
 """Whether the load is on a ramp, or holds a level."""
 
-from typing import Any
-
+from locust.env import Environment
 from locust.runners import STATE_RUNNING
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.fleet.load_control.abort_thresholds import Level
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.records.rates import Stages
 
 
-def level_of(environment: Any, rate: str, now_ns: int) -> Level | None:
+def level_of(environment: Environment, rate: str, now_ns: int) -> Level | None:
     """Return the load that a master or local runner asks for now; None during a ramp or a pause."""
-    scheduler = getattr(environment, "scheduler", None)
+    scheduler = SCHEDULER.get(environment)
     if scheduler is None or not scheduler.profile.is_scheduled:
         return None if rate else _level_of_users(environment)
     if not 0 < scheduler.origin_ns <= now_ns:
@@ -31,8 +32,8 @@ def level_of(environment: Any, rate: str, now_ns: int) -> Level | None:
     return Level(height, any(level.may_rise for level in levels)) if height else None
 
 
-def _level_of_users(environment: Any) -> Level | None:
-    runner = environment.runner
+def _level_of_users(environment: Environment) -> Level | None:
+    runner = runner_of(environment)
     if runner.state != STATE_RUNNING or not runner.target_user_count:
         return None
     return Level(runner.target_user_count, may_rise=environment.shape_class is not None)

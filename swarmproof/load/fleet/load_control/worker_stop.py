@@ -9,8 +9,10 @@ from typing import Any, Final
 
 import gevent
 from gevent.event import Event
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRunner
 
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.run_time import ignore_spawn_jobs
 
@@ -23,8 +25,8 @@ _AFTER_S: Final = 0.1
 class WorkerStop:
     """Create it at `init`, in every process."""
 
-    def __init__(self, environment: Any) -> None:
-        self._runner, events = environment.runner, environment.events
+    def __init__(self, environment: Environment) -> None:
+        self._runner, events = runner_of(environment), environment.events
         self._has_announced = False
         self._timer: Any = None
         self._listeners_ended = Event()

@@ -1,26 +1,32 @@
 """Adds to `invocation` of run.json what only Locust knows: its options, and the changes in the start form."""
 
+from __future__ import annotations
+
 import argparse
 import ast
 import re
 from importlib import resources
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.judge.kinds.spelling import OWN_FLAGS
 from swarmproof.load.fleet.measuring.redacted_output import secret_flags
 from swarmproof.load.fleet.startup.plan_options import key_of, spelled
 from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
+from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.own_options import is_own, is_own_name, is_planned
 from swarmproof.records.run.invocation import FormOption, Invocation, Way
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 
+if TYPE_CHECKING:
+    from locust.env import Environment
 
-def store_invocation(run: RunDirectory, environment: Any) -> None:
+
+def store_invocation(run: RunDirectory, environment: Environment) -> None:
     """Call it when a test begins. Errors: RunDirectoryError, OSError."""
-    options = environment.parsed_options
+    options = options_of(environment)
     found = Invocation(
         taken_flags=[flag for flag in OWN_FLAGS if not is_own_name(options, key_of(flag))],
         secret_flags=secret_flags(),
@@ -46,11 +52,11 @@ def server_commands(locustfile: Path) -> list[str]:
     return re.findall(r"^ *((?:python -m|swarmproof up) .*)", first_lines, re.MULTILINE)
 
 
-def _classes(environment: Any) -> dict[str, bool]:
+def _classes(environment: Environment) -> dict[str, bool]:
     has_picker = environment.web_ui and environment.web_ui.userclass_picker_is_active
     if not (has_picker or getattr(environment.parsed_options, "user_classes", None)):
         return {}
-    return {name: name in environment.user_classes_by_name for name in environment.available_user_classes or ()}
+    return {name: name in environment.user_classes_by_name for name in available_classes(environment)}
 
 
 def _of_start_form(web_ui: Any) -> Invocation:

@@ -3,7 +3,9 @@
 A shortfall is time lost in the generator: stock Locust with 1000 busy users shows 3 ms where the law gives 30.
 """
 
-from typing import Any, Final
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.units import NS_PER_US
 from swarmproof.load.fleet.load_control.profiles import profile_of
@@ -13,6 +15,9 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo
 from swarmproof.report.topics.generator import cross_check
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: The relative tolerance. An allowance for requests cut off at the start and the end is added to it.
 WITHIN: Final = 0.02
@@ -114,13 +119,13 @@ class LittlesLaw:
         return LoadInfo(little=little | CrossCheck(text=cross_check(little.to_json()))).to_json()
 
 
-def applies(environment: Any, rate: str) -> bool:
+def applies(environment: Environment, rate: str) -> bool:
     """Whether the check applies: the load is closed-loop (`rate` is "") and all users have swarmproof's clients."""
     profile = profile_of(environment)
     is_plain = not (rate or profile.is_scheduled or profile.fresh_classes)  # no pace sees their waits between tasks
     return is_plain and all(hasattr(user_class, "client_class") for user_class in environment.user_classes)
 
 
-def lanes_of(environment: Any, users: int) -> int:
+def lanes_of(environment: Environment, users: int) -> int:
     """Return how many requests this many users can have in flight."""
     return users * int(own_option(environment.parsed_options, "depth", 1) or 1)

@@ -1,14 +1,17 @@
 """Collects entries for the part `load` of run.json from Locust's options and the recorded latencies."""
 
+from __future__ import annotations
+
 import sys
 import time
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.startup.run_directory import scenario_of
+from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.measurements.evidence import TASKS_STARTED, TASKS_WITH_REQUEST, Evidence
@@ -16,10 +19,13 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, Unanswered, UserError, Waiting
 from swarmproof.records.run.versions import versions
 
+if TYPE_CHECKING:
+    from locust.env import Environment
 
-def describe_load(environment: Any, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
+
+def describe_load(environment: Environment, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
     """Return the entries that are known when the load starts. `clock` is a reading of the clock of `start_ns`."""
-    options = environment.parsed_options
+    options = options_of(environment)
     return LoadInfo(
         locustfile=scenario_of(options),
         locustfile_paths=redact_data(str(getattr(options, "locustfile", "") or "")),

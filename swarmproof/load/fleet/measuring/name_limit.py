@@ -5,10 +5,12 @@ import logging
 from dataclasses import replace
 from typing import Any
 
+from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 from locust.stats import StatsError
 
 from swarmproof.judge.checks.performance.limit_names import bare_name
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.own_options import own_option
@@ -44,7 +46,7 @@ class NameLimit:
     Create it after the run extension has added its listeners, so that run.json has the thresholds when a test starts.
     """
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._of_fleet, self._texts = RequestNames(), FailureTexts()
         environment.events.test_start.add_listener(self._on_test_start)
@@ -53,7 +55,7 @@ class NameLimit:
     def _on_test_start(self, **_: Any) -> None:
         runner, options = self._environment.runner, self._environment.parsed_options
         if not isinstance(runner, WorkerRunner):
-            run = self._environment.swarmproof.run
+            run = COMMANDER.require(self._environment).run
             limits = valid_limits(read_run_info(run).to_json()) if run else ()
             names = [bare_name(one.operation) for one in limits if one.operation]
             replace(RunSettings.of(options), protected_names=names).store(options)
@@ -64,7 +66,7 @@ class NameLimit:
         recorder.names = RequestNames(limit, protected, _warn)
 
     def _on_worker_report(self, data: dict[str, Any], **_: Any) -> None:
-        if not self._environment.swarmproof.is_recording:
+        if not COMMANDER.require(self._environment).is_recording:
             return
         for entry in data.get("stats", ()):
             entry["method"], entry["name"] = self._of_fleet.row(entry["method"], entry["name"])

@@ -4,6 +4,7 @@ import sys
 from typing import Any
 
 from locust import events
+from locust.env import Environment
 
 from swarmproof.core.redaction import redact, remember, remember_process, remember_secret
 from swarmproof.core.redaction.messages import declared_secrets
@@ -43,14 +44,14 @@ def _keep_parser(parser: Any, **_: Any) -> None:
     _parser = parser
 
 
-def _on_init(environment: Any, **_: Any) -> None:
+def _on_init(environment: Environment, **_: Any) -> None:
     _remember_options(environment)
     # `run_single_user` names a locustfile too. Any other program that uses Locust as a library keeps its streams.
     if environment.locustfile or is_extended(environment):
         redact_streams("stdout", "stderr")
 
 
-def _remember_options(environment: Any, **_: Any) -> None:
+def _remember_options(environment: Environment, **_: Any) -> None:
     """Remember the secrets in logins, options and hosts, which may come from a file, the web form or the master."""
     options = getattr(environment.parsed_options, "__dict__", {})
     remember(options)

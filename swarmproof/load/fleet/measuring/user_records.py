@@ -1,9 +1,11 @@
 """Writes the records of the users in this process, and measures its health. A master has no users and skips this."""
 
+from __future__ import annotations
+
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
 from swarmproof.load.fleet.measuring.generator_health import HealthProbe
@@ -13,9 +15,13 @@ from swarmproof.load.fleet.observing.destinations import Destinations
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.user_census import UserCensus
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import Delta
 from swarmproof.records.recorder import recorder
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 #: Receives each delta that was written: a local runner adds it to its totals, a worker queues it for the master.
 Sink = Callable[[Delta], None]
@@ -27,7 +33,7 @@ class Loading:
     For each test, call `start`, then `tick` once a second, `stopping`, a last `tick`, and `stop`.
     """
 
-    def __init__(self, environment: Any, add: Sink) -> None:
+    def __init__(self, environment: Environment, add: Sink) -> None:
         self._environment = environment
         self._add = add
         self.busy_poll = BusyPoll(environment)
@@ -73,7 +79,7 @@ class Loading:
         yield
         self._add_up()
         yield
-        users = 0 if self._stopping_ns else self._environment.runner.user_count
+        users = 0 if self._stopping_ns else runner_of(self._environment).user_count
         lanes = lanes_of(self._environment, users)
         self.little.look(users, lanes, recorder.think_ns, self._stopping_ns or time.monotonic_ns())
 

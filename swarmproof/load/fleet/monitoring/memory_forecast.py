@@ -4,6 +4,8 @@ The need is estimated from the number of requests, the sizes of the history's fi
 so it costs the users and the workers nothing.
 """
 
+from __future__ import annotations
+
 import logging
 import time
 from collections import Counter, deque
@@ -11,22 +13,27 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import gevent
 from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.load_control.time_slices import in_turns
 from swarmproof.load.fleet.monitoring.available_memory import available_bytes
 from swarmproof.load.fleet.startup.script_output import announce_warning
+from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.histories.events import invoked_workloads
 from swarmproof.records.histories.operations import OURS, HistoryError, invoked_keys
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.workloads import OPERATION_BYTES, installed
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -129,20 +136,20 @@ class MemoryForecast:
 class MemoryWatch:
     """Warns at most once in each test of a master or local runner. Create it after the extension listens."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._watchers = Group()
         environment.events.test_start.add_listener(self._on_test_start)
         environment.events.test_stopping.add_listener(lambda **_: self._watchers.kill(block=False))
 
     def _on_test_start(self, **_: Any) -> None:
-        if (extension := self._environment.swarmproof).is_recording:
+        if (extension := COMMANDER.require(self._environment)).is_recording and extension.run:
             self._watchers.spawn(self._watch, MemoryForecast(extension.run))
 
     def _watch(self, forecast: MemoryForecast) -> None:
         environment = self._environment
         shortage: Shortage | None = None
-        extension, options = environment.swarmproof, environment.parsed_options
+        extension, options = COMMANDER.require(environment), options_of(environment)
         while not extension.timer.has_started:
             gevent.sleep(LOOK_EVERY_S / 10)
         while shortage is None:

@@ -11,6 +11,7 @@ from typing import Any, Final, Protocol, cast
 import gevent.pool
 import gevent.pywsgi
 import numpy as np
+from locust.env import Environment
 from locust.runners import STATE_MISSING, MasterRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
@@ -21,9 +22,11 @@ from prometheus_client.samples import Sample
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact
 from swarmproof.core.yielding import interruptible
+from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.monitoring.run_files import RunFiles
+from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.own_options import own_option
 from swarmproof.load.web_guard.origins import guarded, metrics_problem
 from swarmproof.records.measurements.breakers import BREAKER_FILES, read_breakers
@@ -96,7 +99,7 @@ SCRAPERS: Final = 8
 class Run(Protocol):
     """The attributes that a scrape reads from the extension of a master or local runner."""
 
-    environment: Any
+    environment: Environment
 
     @property
     def run(self) -> RunDirectory | None: ...
@@ -219,9 +222,7 @@ class RunCollector(Collector):
         yield CounterMetricFamily(
             "swarmproof_workers_lost", "Workers that went missing in this run.", len(of.lost_workers)
         )
-        of_classes = (
-            scheduler.class_arrivals() if (scheduler := getattr(of.environment, "scheduler", None)) else Offered()
-        )
+        of_classes = scheduler.class_arrivals() if (scheduler := SCHEDULER.get(of.environment)) else Offered()
         arrivals = {
             (outcome,): getattr(of.offered, outcome) + getattr(of_classes, outcome)
             for outcome in ("issued", "dropped", "unissued")
@@ -417,7 +418,7 @@ def serve(of: Run) -> MetricsServer | None:
         path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
         headers = {"Content-Type": CONTENT_TYPE_LATEST}
         view = web_ui.auth_required_if_enabled(lambda: (scrape(registry), headers))
-        web_ui.app.add_url_rule(path, "metrics", view)
+        app_of(web_ui).add_url_rule(path, "metrics", view)
     text = str(own_option(options, "metrics_port") or "") if options is not None else ""
     if not text:
         return None

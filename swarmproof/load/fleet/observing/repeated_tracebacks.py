@@ -1,12 +1,14 @@
 """Lets each traceback reach the console once, and counts its repetitions. Log files and `--details` have them all."""
 
+from __future__ import annotations
+
 import hashlib
 import logging
 import os
 import sys
 from collections import Counter
 from types import TracebackType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.listing import name_some
@@ -19,6 +21,9 @@ from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
 from swarmproof.targets.runtime.lost_output import write_or_drop
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 _PYTHONS_HEADING: Final = "Traceback (most recent call last):"
 
 
@@ -30,7 +35,7 @@ class RepeatedTracebacks:
         self._hidden: Counter[Place] = Counter()
         self._is_planned = self._is_worker = False
 
-    def watch(self, environment: Any, *, is_worker: bool) -> None:
+    def watch(self, environment: Environment, *, is_worker: bool) -> None:
         """Start filtering. Call it after Locust has set up its logging."""
         self._is_planned, self._is_worker = is_planned(environment.parsed_options), is_worker
         for handler in logging.root.handlers:

@@ -1,9 +1,11 @@
 """What a master or local runner does after the load of a test: the final reads, the verdict and the exit code."""
 
+from __future__ import annotations
+
 import logging
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import gevent
 
@@ -18,13 +20,16 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import publishing
 from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 logger = logging.getLogger("swarmproof.fleet")
 
 
 class Conclusion:
     """Concludes one test after the other. Under a supervisor, it only does the final reads."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self.verdicts = Verdicts(environment)
         self._final_reads: FinalReadPhase | None = None

@@ -3,12 +3,14 @@
 import contextlib
 import time
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import gevent
+from locust.env import Environment
 from locust.runners import STATE_SPAWNING
 
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.records.run.load_kinds import EARLY_END, SLOW_STOP
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.read_protocol import load_ended_file
@@ -24,7 +26,7 @@ _SLOW_STOP_S: Final = 10.0
 class LoadEnd:
     """The end of one test. Its causes are set before `note_stopping`."""
 
-    environment: Any
+    environment: Environment
     #: When the users were told to stop (monotonic); 0 while they have not been.
     stopping_ns: int = 0
     #: The threshold that aborted the test.
@@ -47,7 +49,7 @@ class LoadEnd:
 
     def note_target(self) -> None:
         """Note how many users are asked for. Call it once a second."""
-        runner = self.environment.runner
+        runner = runner_of(self.environment)
         if not self.stopping_ns:
             self.target_users = max(self.target_users, runner.target_user_count)
             if runner.state == STATE_SPAWNING:
@@ -62,7 +64,7 @@ class LoadEnd:
             with contextlib.suppress(OSError):  # the supervisor then heals the faults when the users have stopped
                 load_ended_file(run).touch()
         elapsed_s, run_time_s = (self.stopping_ns - start_ns) / 1e9, getattr(options, "run_time", None) or 0
-        is_complete = self.is_planned or gevent.getcurrent() is self.environment.runner.shape_greenlet
+        is_complete = self.is_planned or gevent.getcurrent() is runner_of(self.environment).shape_greenlet
         is_early = elapsed_s < run_time_s - _EARLY_BY_S and not (self.has_setup_timed_out or is_complete)
         has_cause = is_quitting or self.aborted or self.unreachable or self.is_by_hand or self.has_internal_error
         self.is_without_workers = not (has_workers or has_cause)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import gevent
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
@@ -40,9 +41,11 @@ from swarmproof.load.fleet.setups.phase import SetupPhase
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import RunHome, mark
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.final_csv import complete_csv_files
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_sigterm_in_shape
+from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.own_options import own_name, own_option
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta, LatencyStore
@@ -57,7 +60,7 @@ logger = logging.getLogger("swarmproof.fleet")
 class Commander(RunExtension):
     """Runs one test after the other. The web pages and `/metrics` read the current test's state from it."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self.is_master = isinstance(environment.runner, MasterRunner)
         self._records = RunRecords(environment)
         super().__init__(environment, self._records.loading)
@@ -79,9 +82,9 @@ class Commander(RunExtension):
         self._errors = ErrorReports(environment, self._end_after_error)
         self._shutdown = Shutdown(environment, self._records, self._conclusion)
         if self.is_master:
-            environment.runner.register_message(HELLO, self._on_hello)
-            environment.runner.register_message(USERS_START, self._on_worker_users_start)
-            WORKER_FILES.listen(environment.runner)
+            runner_of(environment).register_message(HELLO, self._on_hello)
+            runner_of(environment).register_message(USERS_START, self._on_worker_users_start)
+            WORKER_FILES.listen(master_of(environment))
             make_room_for(getattr(environment.parsed_options, "expect_workers", 0))
         self._metrics: MetricsServer | None = serve_metrics(self)
 
@@ -91,7 +94,7 @@ class Commander(RunExtension):
         self.timer.install()
         if SETUPS.declared:
             self.setups = SetupPhase(self.environment, self.timer, self._discard_previous_test)
-        if (is_planned(options := self.environment.parsed_options) or self.setups) and options.headless:
+        if (is_planned(options := options_of(self.environment)) or self.setups) and options.headless:
             handle_sigterm_in_shape(self.environment.runner, self._interrupt)
         self.environment.events.reset_stats.add_listener(self._on_reset_stats)
         self.environment.events.worker_report.add_listener(self._records.workers.receive)
@@ -169,7 +172,7 @@ class Commander(RunExtension):
         """Whether the setups or the listeners of `test_start` are running."""
         if self.setups and self.setups.is_running:
             return True
-        return bool(self._starter) and self.environment.runner.state not in (STATE_SPAWNING, STATE_RUNNING)
+        return bool(self._starter) and runner_of(self.environment).state not in (STATE_SPAWNING, STATE_RUNNING)
 
     @property
     def is_judging(self) -> bool:
@@ -215,7 +218,7 @@ class Commander(RunExtension):
 
     def _begin(self) -> bool:
         self._records.prepare()
-        options = self.environment.parsed_options
+        options = options_of(self.environment)
         replace(self.settings, is_recorded=needs_records(self.environment)).store(options)
         try:
             run = self._records.run = self._home.next(options) if self.settings.is_recorded else None
@@ -237,7 +240,7 @@ class Commander(RunExtension):
         return True
 
     def _publish_settings(self, run: RunDirectory) -> None:
-        options, planned_s = self.environment.parsed_options, warm_up_s(self.environment)
+        options, planned_s = options_of(self.environment), warm_up_s(self.environment)
         setattr(options, own_name(options, "run_dir"), str(run.path.absolute()))
         replace(
             self.settings,
@@ -254,10 +257,10 @@ class Commander(RunExtension):
         self._problem = problem
         self._records.close_progress()
         if self.environment.web_ui:  # the page shows the problem, and the user can start again
-            gevent.spawn(self.environment.runner.stop)
+            gevent.spawn(runner_of(self.environment).stop)
             return
         self.environment.process_exit_code = EXIT_HARNESS
-        self.environment.runner.quit()
+        runner_of(self.environment).quit()
 
     def _on_hello(self, msg: Any, **_: Any) -> None:
         self._records.workers.note_hello(
@@ -291,7 +294,7 @@ class Commander(RunExtension):
             with suppress(RunDirectoryError, OSError):  # the log has it too
                 update_run_info(RunDirectory(Path(own_option(options, "run_dir"))), RunInfo(start_problem=problem))
         self._records.ending.has_setup_timed_out = True
-        if self.environment.web_ui is None or self.environment.parsed_options.autostart:
+        if self.environment.web_ui is None or options_of(self.environment).autostart:
             self.environment.process_exit_code = EXIT_HARNESS
 
     # During a test.
@@ -321,7 +324,7 @@ class Commander(RunExtension):
     def end_planned_warm_up(self, **_: Any) -> None:
         super().end_planned_warm_up()
         if self.is_master:
-            self.environment.runner.send_message(WARM)
+            runner_of(self.environment).send_message(WARM)
 
     def _on_reset_stats(self, **_: Any) -> None:
         self._reset.note()
@@ -363,7 +366,7 @@ class Commander(RunExtension):
             self._end_early()
 
     def _end_early(self) -> None:
-        runner = self.environment.runner
+        runner = runner_of(self.environment)
         # Not from the ticker itself, which the end of the run kills. The web UI stays for a next run.
         gevent.spawn(runner.stop if self.environment.web_ui else runner.quit)
 

@@ -7,10 +7,12 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.core.details import wants_details
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
+from swarmproof.load.fleet.environment_state import SCHEDULER, USED_UP_FEEDS
 from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.measuring.generator_health import Health
@@ -43,7 +45,7 @@ logger = logging.getLogger("swarmproof.fleet")
 class RunRecords:
     """The records of the current test, or of the last one until the next begins."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         #: Records the users of a local runner; a master has None.
         self.loading = None if isinstance(environment.runner, MasterRunner) else Loading(environment, self.add)
@@ -185,7 +187,7 @@ class RunRecords:
 
     def _note_unstarted_classes(self, run: RunDirectory, store: LatencyStore) -> None:
         """Locust turns to a shape's new classes only for the users that it adds."""
-        if (scheduler := getattr(self._environment, "scheduler", None)) and scheduler.shape_classes:
+        if (scheduler := SCHEDULER.get(self._environment)) and scheduler.shape_classes:
             started = {name for name, account in store.evidence.load.classes.items() if account.started}
             update_load_info(run, LoadInfo(unstarted_shape_classes=sorted(scheduler.shape_classes - started)))
 
@@ -194,7 +196,7 @@ class RunRecords:
         environment, load = self._environment, read_run_info(run).load
         workers = self.workers.load_info(self.store, self.recorded)
         lost = workers.lost_workers
-        feeds = environment.used_up_feeds() if hasattr(environment, "used_up_feeds") else []
+        feeds = used_up() if (used_up := USED_UP_FEEDS.get(environment)) else []
         load |= workers | LoadInfo(
             end_ns=self.end_ns or time.monotonic_ns(),
             end_time=load.end_time or time.time(),
@@ -210,7 +212,7 @@ class RunRecords:
             self._little.facts() if applies(environment, self.offered.rate) else {},
         ):
             load |= LoadInfo.from_json(entries)
-        if scheduler := getattr(environment, "scheduler", None):
+        if scheduler := SCHEDULER.get(environment):
             load |= scheduler.load_info()
         if is_last and lost and self.offered.rate:
             load |= LoadInfo(lost_arrivals_about=self.offered.lost_about(load.due or 0))

@@ -7,6 +7,7 @@ from typing import Any
 
 import gevent
 from gevent.event import Event
+from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
@@ -16,6 +17,7 @@ from swarmproof.load.fleet.observing.background_errors import background_errors
 from swarmproof.load.fleet.observing.pending_checks import PendingChecks
 from swarmproof.load.fleet.processes.conclusion import Conclusion
 from swarmproof.load.fleet.processes.run_records import RunRecords
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.targets.runtime.ending import handling
 from swarmproof.targets.stores.address import without_passwords
 
@@ -28,7 +30,7 @@ _WAKE_UP_S = 0.005
 class Shutdown:
     """The steps in the order of Locust's events: `begin` and `conclude` on `quitting`, and `finish` on `quit`."""
 
-    def __init__(self, environment: Any, records: RunRecords, conclusion: Conclusion) -> None:
+    def __init__(self, environment: Environment, records: RunRecords, conclusion: Conclusion) -> None:
         self._environment, self._records, self._conclusion = environment, records, conclusion
         self._quitter: Any = None  # the greenlet that shuts Locust down
         self._is_cancelled = False  # whether Ctrl-C has interrupted the shutdown
@@ -55,8 +57,8 @@ class Shutdown:
     def conclude(self, pending_checks: PendingChecks, *, is_recording: bool) -> None:
         """Conclude the last test and set the exit code. Call it after the script's listeners of `quitting`."""
         environment, records, conclusion = self._environment, self._records, self._conclusion
-        if is_recording and environment.runner.state in (STATE_SPAWNING, STATE_RUNNING):
-            environment.runner.quit()  # after a signal, Locust would choose the exit code before it stops the test
+        if is_recording and runner_of(environment).state in (STATE_SPAWNING, STATE_RUNNING):
+            runner_of(environment).quit()  # after a signal, Locust would choose the exit code before it stops the test
         records.chosen_exit_code = conclusion.apply_script_exit_code(records.workers_exit_code)
         try:
             if is_recording and not environment.web_ui:

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import gevent
+from locust.env import Environment
 from locust.exception import RPCError
 
 from swarmproof.load.fleet.conclusion.claims import needs_records
@@ -25,8 +26,10 @@ from swarmproof.load.fleet.measuring.generator_health import ProcessHealth
 from swarmproof.load.fleet.measuring.user_records import Loading
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.error_reports import send_to_master
+from swarmproof.load.fleet.startup.hosts import set_port
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import is_same_directory
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.run_time import before_first_users
 from swarmproof.load.locust_adapter.runners import send_report
 from swarmproof.load.own_options import own_option
@@ -42,7 +45,7 @@ class Worker(RunExtension):
 
     on_the_second = False
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self.loading: Loading
         super().__init__(environment, Loading(environment, self._ship))
         self._process = ""
@@ -56,8 +59,8 @@ class Worker(RunExtension):
         self._slots = WorkerSlots(environment, self.loading.census)
         self._departure = Departure(environment, self._slots)
         clock_offsets.attach(environment.runner, lambda: self._process)
-        environment.runner.register_message(RESEND, self._on_resend)
-        environment.runner.register_message(WARM, self.end_planned_warm_up)
+        runner_of(environment).register_message(RESEND, self._on_resend)
+        runner_of(environment).register_message(WARM, self.end_planned_warm_up)
 
     def listen(self) -> None:
         super().listen()
@@ -68,7 +71,7 @@ class Worker(RunExtension):
 
     def _announce_users(self) -> None:
         if self.is_recording:
-            self.environment.runner.send_message(USERS_START, {"at_ns": time.monotonic_ns(), "clock": clock_name()})
+            runner_of(self.environment).send_message(USERS_START, {"at_ns": time.monotonic_ns(), "clock": clock_name()})
 
     def _begin(self) -> bool:
         options, settings = self.environment.parsed_options, self.settings
@@ -83,7 +86,7 @@ class Worker(RunExtension):
         for user in self.environment.user_classes:
             user.host = settings.hosts.get(user.__name__, user.host)
             if port := settings.ports.get(user.__name__):
-                user.port = port
+                set_port(user, port)
         if not is_same_directory(directory, settings.token):
             directory = self._shipper.local_directory()
         self._shipper.directory = directory
@@ -97,7 +100,7 @@ class Worker(RunExtension):
             "is_remote": self._shipper.is_remote,
             "unreachable_ports": unreachable_ports(self.environment),
         }
-        self.environment.runner.send_message(HELLO, hello)
+        runner_of(self.environment).send_message(HELLO, hello)
         return True
 
     def _end(self) -> None:
@@ -112,7 +115,7 @@ class Worker(RunExtension):
 
     def _on_quitting(self, **_: Any) -> None:
         """Ask the master whether it has all records. A connection that broke shortly before may have lost a report."""
-        is_idle = len(self.environment.runner.greenlet) and not self._departure.was_in_test  # between two tests
+        is_idle = len(runner_of(self.environment).greenlet) and not self._departure.was_in_test  # between two tests
         is_final = self._has_ended and not is_idle
         if self._receipts.wait() and is_final and (shipper := self._shipper) and shipper.is_remote:
             self._is_exiting = True
@@ -130,7 +133,7 @@ class Worker(RunExtension):
     def _tick(self) -> Iterator[None]:
         if self._master_watch.has_died():
             logger.error("the master has died: stopping users, writing records and exiting")
-            gevent.spawn(self.environment.runner.quit)  # not from the ticker, which the end of the run kills
+            gevent.spawn(runner_of(self.environment).quit)  # not from the ticker, which the end of the run kills
         yield from self.loading.tick()
 
     def _ship(self, delta: Delta) -> None:

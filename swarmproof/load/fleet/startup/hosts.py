@@ -14,9 +14,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from locust import FastHttpUser, HttpUser
+from locust.env import Environment
 
 from swarmproof.load.fleet.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.load.fleet.startup.target_ports import listening_places
+from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.locust_adapter.users import has_http_fixture
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links
@@ -44,7 +46,7 @@ def is_http(user_class: type) -> bool:
 
 
 def point_at_targets(
-    environment: Any,
+    environment: Environment,
     addresses: Sequence[str],
     links: Mapping[int, int],
     say: Callable[[str], None],
@@ -73,13 +75,13 @@ def point_at_targets(
         elif new.port == old.port:
             continue  # the supervisor has decided this host
         if new.port:
-            user_class.port = type(user_class.port)(new.port)
+            set_port(user_class, type(_port_of(user_class))(new.port))
         if old.host and new != old:
             say(f"{user_class.__name__}: {old} is replaced by {new}, which leads to the plan's target")
         if addresses and not environment.host and _lacks_port(user_class, old):
             say(_check_port_is_known(user_class, addresses))
     if addresses and environment.host and environment.host == addresses[0]:
-        _adapt_given_host(environment)
+        _adapt_given_host(environment, environment.host)
     for user_class in without_host if addresses and not environment.host else ():
         if _is_websocket_assumed(user_class, addresses[0]):
             say(
@@ -89,7 +91,7 @@ def point_at_targets(
     hosts = {user_class.host for user_class in environment.user_classes}
     if len(hosts) == 1 and not environment.host:
         (environment.host,) = hosts
-        environment.parsed_options.host = environment.host
+        options_of(environment).host = environment.host
     return replaced
 
 
@@ -99,24 +101,34 @@ def _is_websocket_assumed(user_class: Any, address: str) -> bool:
     return is_open and "tcp" in getattr(user_class, "schemes", ()) and str(user_class.host).startswith("ws://")
 
 
-def _adapt_given_host(environment: Any) -> None:
+def _adapt_given_host(environment: Environment, given: str) -> None:
     """Give each class its scheme for a host that is a target's address, such as `{app.url}`."""
-    hosts = {user: _with_scheme_for(user, environment.host, user.host) for user in environment.user_classes}
-    if set(hosts.values()) - {environment.host}:
-        environment.host = environment.parsed_options.host = None
+    hosts = {user: _with_scheme_for(user, given, user.host) for user in environment.user_classes}
+    if set(hosts.values()) - {given}:
+        environment.host = options_of(environment).host = None
         for user_class, host in hosts.items():
             user_class.host = host
 
 
-def separate_ports(environment: Any) -> dict[str, int | str]:
+def separate_ports(environment: Environment) -> dict[str, int | str]:
     """Class name -> its `port`, for the classes whose host is only a name."""
     classes = environment.user_classes
-    return {one.__name__: one.port for one in classes if _address_of(one, environment.host or one.host).port}
+    return {one.__name__: _port_of(one) for one in classes if _address_of(one, environment.host or one.host).port}
+
+
+def set_port(user_class: Any, port: int | str) -> None:
+    """`port` is a convention of scripts, which Locust's `User` does not declare."""
+    user_class.port = port
+
+
+def _port_of(user_class: type) -> int | str:
+    port = getattr(user_class, "port", None)
+    return port if isinstance(port, int | str) else ""
 
 
 def _address_of(user_class: type, host: str | None) -> _Address:
-    port = getattr(user_class, "port", None)
-    has_port = _is_name_only(user_class, host) and isinstance(port, int | str) and str(port).isdecimal()
+    port = _port_of(user_class)
+    has_port = _is_name_only(user_class, host) and str(port).isdecimal()
     return _Address(host, int(str(port)) if has_port else None)
 
 

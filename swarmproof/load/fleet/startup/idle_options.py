@@ -3,27 +3,34 @@
 A `Load` without an effect is always refused, because another load would be sent in its place.
 """
 
+from __future__ import annotations
+
 import logging
 from collections.abc import Iterator
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
+from swarmproof.load.fleet.environment_state import EXTENSION
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
 from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused
+from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.tags import unknown_tags
 from swarmproof.load.own_options import own_option
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 logger = logging.getLogger("swarmproof.fleet")
 
 
-def refuse_idle_options(environment: Any, **_: Any) -> None:
+def refuse_idle_options(environment: Environment, **_: Any) -> None:
     """A listener of `init`. It must be the last one, because the locustfile's may add tasks or set options."""
     parsed = environment.parsed_options
-    if parsed is None or getattr(parsed, "worker", False) or not hasattr(environment, "swarmproof"):
+    if parsed is None or getattr(parsed, "worker", False) or EXTENSION.get(environment) is None:
         return
-    if unused := why_load_is_unused((environment.available_user_classes or {}).values()):
+    if unused := why_load_is_unused(available_classes(environment).values()):
         raise SystemExit(f"{ERROR_PREFIX}{unused}")
     for sentence in idle_options(environment):
         if is_planned(parsed) or needs_verdict(environment):
@@ -31,9 +38,9 @@ def refuse_idle_options(environment: Any, **_: Any) -> None:
         logger.warning("%s", sentence)
 
 
-def idle_options(environment: Any) -> Iterator[str]:
+def idle_options(environment: Environment) -> Iterator[str]:
     """Yield one sentence for each option that was given and cannot have an effect."""
-    parsed = environment.parsed_options
+    parsed = options_of(environment)
     for flag, given in (("--tags", parsed.tags), ("--exclude-tags", parsed.exclude_tags)):
         yield from (f"{flag}: {sentence}" for sentence in unknown_tags(environment, given or ()))
     if own_option(parsed, "metrics_host", "127.0.0.1") != "127.0.0.1" and own_option(parsed, "metrics_port") == "":

@@ -1,6 +1,8 @@
 """Decides whether the extension takes part in a program that uses Locust as a library."""
 
-from typing import Any
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
 
 from swarmproof.load.fleet.conclusion.claims import asks_for_records
 from swarmproof.load.fleet.load_control import fast_requests
@@ -8,8 +10,11 @@ from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.own_options import has_own_options
 
+if TYPE_CHECKING:
+    from locust.env import Environment
 
-def is_extended(environment: Any) -> bool:
+
+def is_extended(environment: Environment) -> bool:
     """Whether `init` attaches the extension. Without a locustfile, the test must have options and a use for it."""
     if (options := environment.parsed_options) is None:
         return False

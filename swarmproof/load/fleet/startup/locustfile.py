@@ -8,12 +8,15 @@ from typing import Any, Final
 
 import gevent
 from locust import events
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
+from swarmproof.load.fleet.environment_state import COMMANDER, IS_HOST_FIXED
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
 from swarmproof.load.fleet.startup.jobs import PlanContext
 from swarmproof.load.fleet.startup.script_output import announce_host
+from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.observations import Observation, append_observation
@@ -26,7 +29,7 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
     """Call `apply_plan` at Locust's `init` event, and pass the resulting hosts on to the workers."""
 
     @events.init.add_listener  # type: ignore[untyped-decorator]
-    def on_init(environment: Any, **_: Any) -> None:
+    def on_init(environment: Environment, **_: Any) -> None:
         apply_plan(environment, context, refuse, announce_host)
         options = environment.parsed_options
         hosts = {user.__name__: user.host for user in environment.user_classes}
@@ -34,14 +37,14 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
 
 
 def apply_plan(
-    environment: Any,
+    environment: Environment,
     context: PlanContext,
     refuse: Callable[[str], None],
     say: Callable[[str], None] = lambda line: None,
 ) -> None:
     """Set the hosts of this process's user classes, and `say` what changed; `refuse` what cannot run."""
     worker = isinstance(environment.runner, WorkerRunner)
-    environment.is_host_fixed = context.is_host_fixed  # for the web UI
+    IS_HOST_FIXED.set(environment, context.is_host_fixed)
     if (
         context.is_host_fixed
         and context.addresses
@@ -79,19 +82,19 @@ def apply_plan(
     is_endless = any(not group.is_finite for group in profile_of(environment).groups)
     if is_endless and not (worker or context.has_end or environment.shape_class):
         refuse("the locustfile has no load shape and no run time is set; set one, such as -t 60s")
-    if environment.shape_class and not worker and environment.web_ui is None and environment.parsed_options.run_time:
+    if environment.shape_class and not worker and environment.web_ui is None and options_of(environment).run_time:
         _end_in_time(environment)
 
 
-def _end_in_time(environment: Any) -> None:
+def _end_in_time(environment: Environment) -> None:
     """End a load shape when the run time is over. Locust itself ignores `-t` while a shape runs."""
 
-    run_time_s = environment.parsed_options.run_time
+    run_time_s = options_of(environment).run_time
 
     def end() -> None:
-        if not (greenlet := environment.runner.shape_greenlet):
+        if not (greenlet := runner_of(environment).shape_greenlet):
             return
-        extension, shape = environment.swarmproof, environment.shape_class
+        extension, shape = COMMANDER.require(environment), environment.shape_class
         if extension.run and extension.timer.has_started and not _has_ended(shape):
             text = (
                 f"the run time of {run_time_s:g} s ended the load before the shape {type(shape).__name__} had ended; "
@@ -103,7 +106,7 @@ def _end_in_time(environment: Any) -> None:
 
     @environment.events.test_start.add_listener  # type: ignore[untyped-decorator]
     def on_test_start(**_: Any) -> None:
-        environment.swarmproof.timer.after(run_time_s, end)
+        COMMANDER.require(environment).timer.after(run_time_s, end)
 
 
 def _has_ended(shape: Any) -> bool:

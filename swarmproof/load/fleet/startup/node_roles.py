@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import gevent
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load.fleet.startup.jobs import RolesJob
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
@@ -52,7 +53,7 @@ class _Asker:
             return Answer(None, detail[:DETAIL_CHARS], rest_s=0.05)
 
 
-def _askers(environment: Any, job: RolesJob) -> list[_Asker]:
+def _askers(environment: Environment, job: RolesJob) -> list[_Asker]:
     able: list[Any] = [one for one in environment.user_classes if issubclass(one, Store) and one.having(["standing"])]
     named = [one for one in able if set(job.addresses) & set(re.findall(r"[\w.]+:\d+", one.host or ""))]
     if not (chosen := named or (able if job.is_loaded else [])):
@@ -80,7 +81,7 @@ def _askers(environment: Any, job: RolesJob) -> list[_Asker]:
 def serve_instead_of_loading(job: RolesJob) -> None:
     """Make this process serve the roles when Locust fires `init`, before any other listener. It never returns there."""
 
-    def on_init(environment: Any, **_: Any) -> None:
+    def on_init(environment: Environment, **_: Any) -> None:
         try:
             serve(_askers(environment, job))
         finally:  # Locust would log an error and start a load

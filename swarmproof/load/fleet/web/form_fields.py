@@ -6,9 +6,11 @@ import re
 from typing import Any, Final
 
 from locust.argument_parser import get_parser
+from locust.env import Environment
 
 from swarmproof.load.fleet.load_control.profiles import load_options
 from swarmproof.load.fleet.web.form_values import texts_of
+from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of, web_ui_of
 from swarmproof.load.own_options import is_own_name, is_planned
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
@@ -112,9 +114,9 @@ _OWN_DEFAULT: Final = re.compile(r" \(default: (?!.*\(default: ).*\)$")
 _SCRIPT_DEFAULT: Final = re.compile(r" *[(\[][^()\[\]]*%\(default\)[a-z][)\]]")
 
 
-def describe_form(environment: Any) -> dict[str, Any]:
+def describe_form(environment: Environment) -> dict[str, Any]:
     """Return the fields by group, and under `load` those of Locust's own fields that repeat the last test."""
-    web_ui, options = environment.web_ui, environment.parsed_options
+    web_ui, options = web_ui_of(environment), options_of(environment)
     web_ui.update_template_args()
     shown = web_ui.template_args["extra_options"]
     order = {name: place for place, name in enumerate(_PLACES)}
@@ -137,9 +139,9 @@ def describe_form(environment: Any) -> dict[str, Any]:
     }
 
 
-def declared_profile(environment: Any) -> LoadProfile:
+def declared_profile(environment: Environment) -> LoadProfile:
     """Return the `Load`s of the classes that the form can start, without the form's own values."""
-    available, has_picker = environment.available_user_classes or {}, environment.web_ui.userclass_picker_is_active
+    available, has_picker = available_classes(environment), web_ui_of(environment).userclass_picker_is_active
     options = LoadOptions(overrides=load_options(environment).overrides, other_classes=available)
     try:
         return resolve(
@@ -149,7 +151,7 @@ def declared_profile(environment: Any) -> LoadProfile:
         return LoadProfile()
 
 
-def is_host_unused(environment: Any) -> bool:
+def is_host_unused(environment: Environment) -> bool:
     """Whether the supervisor has given each user class a server of its own."""
     has_own_hosts = all(getattr(user, "host_option", "") for user in environment.user_classes)
     return has_own_hosts and is_planned(environment.parsed_options)
@@ -210,14 +212,14 @@ def _field(options: Any, name: str, option: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def _last_load(environment: Any) -> dict[str, list[str]]:
-    options, shape = environment.parsed_options, environment.shape_class
+def _last_load(environment: Environment) -> dict[str, list[str]]:
+    options, shape = options_of(environment), environment.shape_class
     load = {
         "user_count": options.num_users or 1,
         "spawn_rate": options.spawn_rate or 1,
         "run_time": _timespan(int(options.run_time or 0)),
     }
-    if environment.web_ui.userclass_picker_is_active:
+    if web_ui_of(environment).userclass_picker_is_active:
         load["user_classes"] = list(environment.user_classes_by_name)
         load["shape_class"] = type(shape).__name__ if shape else "Default"
     return {name: texts_of(value) for name, value in load.items()}

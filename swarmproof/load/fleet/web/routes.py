@@ -13,10 +13,12 @@ from typing import Any, Final
 
 from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
+from locust.env import Environment
 from locust.html import DEFAULT_BUILD_PATH
 from locust.util.timespan import parse_timespan
 
 from swarmproof.core.yielding import give_way
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import NO_RUN, standing
 from swarmproof.load.fleet.monitoring.page_work import in_slices
@@ -28,6 +30,7 @@ from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.default_options import reuse_form_options
+from swarmproof.load.locust_adapter.environment.parts import app_of, web_ui_of
 from swarmproof.load.locust_adapter.html_report import compile_report_once, extend_html_report
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
@@ -105,9 +108,9 @@ class BadRequest(Exception):
         self.status = status
 
 
-def attach(environment: Any, live: Live) -> None:
+def attach(environment: Environment, live: Live) -> None:
     """Add everything to the web UI of `environment`."""
-    web_ui = environment.web_ui
+    web_ui = web_ui_of(environment)
     options = environment.parsed_options
     base = (getattr(options, "web_base_path", "") or "").rstrip("/")
     web_ui.template_args |= {
@@ -121,9 +124,9 @@ def attach(environment: Any, live: Live) -> None:
     blueprint = _blueprint(environment, live, base)
     if web_ui.web_login:
         login.install(web_ui, blueprint, base)
-    web_ui.app.register_blueprint(blueprint)
+    app_of(web_ui).register_blueprint(blueprint)
 
-    _prepare_for_load(web_ui.app, environment.runner)
+    _prepare_for_load(app_of(web_ui), environment.runner)
     reuse_form_options(lambda: live.is_starting or live.is_loading)
     edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
     SwarmGate(environment, live, StartForm(web_ui)).install()
@@ -133,23 +136,23 @@ def attach(environment: Any, live: Live) -> None:
 
     def report_sections(theme: str) -> str:
         if not has_request_context():  # `--html` is written as Locust exits
-            return str(environment.swarmproof.html_sections(theme))
+            return COMMANDER.require(environment).html_sections(theme)
         return locust_sections(live.store.measured(), live.run, theme, verdict_panel(live))
 
     extend_html_report(report_sections)
 
     def note_stop_button(**_: Any) -> None:
         if has_request_context():  # the run time and thresholds stop a test from greenlets of their own
-            environment.swarmproof.stopped_by_hand = True
+            COMMANDER.require(environment).stopped_by_hand = True
 
     prepend_listener(environment.events.test_stopping, note_stop_button)  # before the extension looks for the cause
 
-    @web_ui.app.after_request  # type: ignore[untyped-decorator]
+    @app_of(web_ui).after_request
     def extend(response: Response) -> Response:
         if request.endpoint == _STATISTICS and response.is_json:
             return _with_tabs(response, live)
         if request.endpoint == "locust.index" and response.status_code == 200:
-            scripts = _FORM_AND_TABS if web_ui.app.template_folder == DEFAULT_BUILD_PATH else ""
+            scripts = _FORM_AND_TABS if app_of(web_ui).template_folder == DEFAULT_BUILD_PATH else ""
             response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{scripts}</body>"))
             return _fresh(response)  # the browser's Back button would show an earlier state
         return response
@@ -176,13 +179,13 @@ def _with_tabs(statistics: Response, live: Live) -> Response:
     return jsonify(figures | {"extended_stats": tabs, "state": live.page_state})
 
 
-def _blueprint(environment: Any, live: Live, base: str) -> Blueprint:
+def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
     blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
 
     def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
         def add(handler: Callable[..., Response]) -> None:
             respond = functools.partial(_respond, in_slices()(handler) if method == "GET" else handler)
-            guarded = environment.web_ui.auth_required_if_enabled(respond)
+            guarded = web_ui_of(environment).auth_required_if_enabled(respond)
             blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
 
         return add

@@ -12,19 +12,23 @@ any, under a load shape                         refused
 import math
 import time
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 import gevent
 from flask import Response, g, has_request_context, jsonify, request
+from locust.env import Environment
 from locust.util.timespan import parse_timespan
 from werkzeug.datastructures import ImmutableMultiDict
 
 from swarmproof.load.fleet.conclusion import thresholds
+from swarmproof.load.fleet.environment_state import IS_HOST_FIXED
 from swarmproof.load.fleet.load_control.profiles import load_options
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.web.form_fields import declared_profile, is_host_unused, label_of, why_invalid
 from swarmproof.load.fleet.web.form_values import StartForm, means
+from swarmproof.load.locust_adapter.environment.parts import app_of, available_classes, options_of, web_ui_of
 from swarmproof.load.locust_adapter.run_time import keep_web_timer
+from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.own_options import is_own_name, own_name
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.resolution import declared_class, resolve
@@ -38,13 +42,13 @@ _EDITABLE: Final = ("user_count", "spawn_rate", "profile")
 class SwarmGate:
     """The hooks before and after Locust's handler of `/swarm`."""
 
-    def __init__(self, environment: Any, live: Live, values: StartForm) -> None:
+    def __init__(self, environment: Environment, live: Live, values: StartForm) -> None:
         self._environment, self._live, self._values = environment, live, values
 
     def install(self) -> None:
-        web_ui = self._environment.web_ui
-        web_ui.app.before_request(self._before)
-        web_ui.app.after_request(self._after)
+        web_ui = web_ui_of(self._environment)
+        app_of(web_ui).before_request(self._before)
+        app_of(web_ui).after_request(self._after)
         keep_web_timer(web_ui, lambda: has_request_context() and g.get("is_edit", False))
 
     def _before(self) -> Response | None:
@@ -62,7 +66,7 @@ class SwarmGate:
     def _after(self, response: Response) -> Response:
         is_accepted = request.endpoint == "locust.swarm" and (response.get_json(silent=True) or {}).get("success")
         if is_accepted and not (g.is_edit or request.form.get("run_time") or self._environment.shape_class):
-            self._environment.parsed_options.run_time = None  # Locust keeps the last one, but sets no timer
+            options_of(self._environment).run_time = None  # Locust keeps the last one, but sets no timer
         return response
 
     def _fill_unused_fields(self) -> None:
@@ -87,7 +91,7 @@ class SwarmGate:
         return thresholds.problem(form.get(own_name(environment.parsed_options, "threshold"), ""))
 
     def _invalid_option(self) -> str:
-        options, shown = self._environment.parsed_options, self._environment.web_ui.template_args["extra_options"]
+        options, shown = self._environment.parsed_options, web_ui_of(self._environment).template_args["extra_options"]
         for name, text in request.form.items():
             if name not in shown:
                 continue
@@ -109,7 +113,7 @@ class SwarmGate:
 
     def _refuse_start(self) -> str:
         environment = self._environment
-        if self._live.has_workers and not environment.runner.worker_count:
+        if self._live.has_workers and not master_of(environment).worker_count:
             return "no worker is connected; start one first"
         # With a host that is unused or unchecked, the verdict would be about other servers.
         is_changed = request.form.get("host", "") not in ("", environment.host)
@@ -117,7 +121,7 @@ class SwarmGate:
             return (
                 "Host is not used here: the servers under test are chosen when the command starts. Leave it as it was."
             )
-        if is_changed and getattr(environment, "is_host_fixed", False):
+        if is_changed and IS_HOST_FIXED.get(environment):
             return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
         return self._leaves_target() or self._invalid_load()
 
@@ -140,12 +144,12 @@ class SwarmGate:
 
         def field(name: str, default: object) -> str:
             name = own_name(environment.parsed_options, name)
-            is_checked = name in form and name in environment.web_ui.template_args["extra_options"]
+            is_checked = name in form and name in web_ui_of(environment).template_args["extra_options"]
             return form[name].strip() if is_checked else str(default)
 
         classes, shape = environment.user_classes, last.shape
-        if environment.web_ui.userclass_picker_is_active:
-            available, chosen = environment.available_user_classes, form.getlist("user_classes")
+        if web_ui_of(environment).userclass_picker_is_active:
+            available, chosen = available_classes(environment), form.getlist("user_classes")
             classes = [user_class for name, user_class in available.items() if name in chosen or not chosen]
             shape = "" if form.get("shape_class") == "Default" else form.get("shape_class", shape)
         options = replace(
@@ -180,21 +184,21 @@ class SwarmGate:
     def _is_unchanged(self, name: str) -> bool:
         environment, text = self._environment, request.form[name]
         if name == "host":
-            return text in ("", environment.host or environment.web_ui.template_args.get("host"))
+            return text in ("", environment.host or web_ui_of(environment).template_args.get("host"))
         if name == "run_time":
-            return not text or parse_timespan(text) == environment.parsed_options.run_time
+            return not text or parse_timespan(text) == options_of(environment).run_time
         if name == "shape_class":
             return text == "Default"
         if name == "user_classes":  # Locust's Edit dialog has no picker, and always sends all classes
             chosen = set(request.form.getlist(name))
-            return chosen in (set(environment.user_classes_by_name), set(environment.available_user_classes))
-        shown = environment.web_ui.template_args["extra_options"].get(name, {}).get("default_value")
+            return chosen in (set(environment.user_classes_by_name), set(available_classes(environment)))
+        shown = web_ui_of(environment).template_args["extra_options"].get(name, {}).get("default_value")
         initial = self._values.posted.get(name, shown)  # some options are rewritten when a test begins
         return means(text, initial) or means(text, getattr(environment.parsed_options, name, None))
 
     def _drop_fixed_fields(self) -> None:
         """Locust would restart the run time, and replace the list of classes."""
         fields = [(name, text) for name, text in request.form.items(multi=True) if not self._is_fixed(name)]
-        if self._environment.web_ui.userclass_picker_is_active:
+        if web_ui_of(self._environment).userclass_picker_is_active:
             fields += [("user_classes", name) for name in self._environment.user_classes_by_name]
         request.form = ImmutableMultiDict(fields)

@@ -9,8 +9,10 @@ from collections.abc import Callable
 from typing import Any, Final
 
 import gevent
+from locust.env import Environment
 from locust.runners import MasterRunner
 
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.patches import Function, around
 
 #: Gets a worker's id and its message, and returns whether the message is passed on.
@@ -48,18 +50,20 @@ class MasterMessages:
             self._yielded_s = time.monotonic()
 
 
-def master_messages(environment: Any) -> MasterMessages:
+_MESSAGES: Final = EnvironmentState[MasterMessages]("master_messages")
+
+
+def master_messages(environment: Environment) -> MasterMessages:
     """Return the dispatcher for this environment's master, which need not exist yet."""
     _wrap_master()
-    messages: MasterMessages = vars(environment).setdefault("master_messages", MasterMessages())
-    return messages
+    return _MESSAGES.get_or_create(environment, MasterMessages)
 
 
 @functools.cache
 def _wrap_master() -> None:
     @around(MasterRunner, "handle_message")
-    def dispatch(handle: Function, self: Any, client_id: str, msg: Any) -> None:
-        if messages := getattr(self.environment, "master_messages", None):
+    def dispatch(handle: Function, self: MasterRunner, client_id: str, msg: Any) -> None:
+        if messages := _MESSAGES.get(self.environment):
             messages.dispatch(client_id, msg, functools.partial(handle, self))
         else:
             handle(self, client_id, msg)

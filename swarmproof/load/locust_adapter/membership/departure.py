@@ -13,14 +13,16 @@ from typing import Any
 import gevent
 from gevent.event import Event
 from locust import events
+from locust.env import Environment
 
 from swarmproof.load.locust_adapter.patches import Function, around, replace, unwrap
 
 
-def before_shutdown(environment: Any, leave: Callable[[], None], hurry: Callable[[], None]) -> None:
+def before_shutdown(environment: Environment, leave: Callable[[], None], hurry: Callable[[], None]) -> None:
     """Call `leave` once, before all listeners of `quitting`. Ctrl-C calls `hurry` meanwhile, and SIGTERM nothing."""
     hook, main = environment.events.quitting, gevent.get_hub().parent
-    fire, leaving = hook.fire, list[Any]()
+    fire: Callable[..., None] = hook.fire
+    leaving = list[Any]()
 
     def leave_and_fire(**arguments: Any) -> None:
         if leaving:

@@ -1,6 +1,8 @@
 """The gRPC channel of readers and invariants."""
 
-from typing import TYPE_CHECKING, Any, Final
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
@@ -14,6 +16,8 @@ from swarmproof.users.grpc.user import GrpcUser, channel_class, server_of
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 
 if TYPE_CHECKING:
+    from locust.env import Environment
+
     from swarmproof.users.grpc.channel import Channel
 
 #: The HTTP statuses by which readers know errors that a retry will not mend.
@@ -49,7 +53,7 @@ class _ReadAccounts(Accounts):
         self._client.note_call(writes=False, streams=True)
 
 
-def read_channel(client: ReadClient, environment: Any, host: str | None) -> "Channel":
+def read_channel(client: ReadClient, environment: Environment, host: str | None) -> Channel:
     """Return a channel with the TLS settings of the users of that host. Raises BrokenReader."""
     users = [one for one in environment.user_classes if issubclass(one, GrpcUser)]
     hosts = {one.resolved_host_text(environment) for one in users} or {environment.host or ""}

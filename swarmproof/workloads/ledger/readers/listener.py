@@ -3,12 +3,14 @@
 It is a reader and not a user: a user that outlasts the others would stretch the load, with its rates and outages.
 """
 
+from __future__ import annotations
+
 import time
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from itertools import zip_longest
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 import requests
@@ -27,6 +29,9 @@ from swarmproof.workloads.ledger.readers.read_client import (
     run_login,
 )
 from swarmproof.workloads.ledger.readers.read_writes import cooperatively
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 _RECONNECT_S: Final = 0.05
 #: After the server has rejected the login or the subscription.
@@ -71,7 +76,7 @@ class _WaitingClient(ReadClient):
     subscribed_ns = 0
     is_logging_in = False
 
-    def __init__(self, environment: Any, host: str | None, user: Any) -> None:
+    def __init__(self, environment: Environment, host: str | None, user: Any) -> None:
         super().__init__(environment, host, user)
         self.absences = Absences()
 
@@ -112,7 +117,7 @@ class _WaitingClient(ReadClient):
 class Listener:
     """Calls the function again whenever it ends, as a client that reconnects."""
 
-    def __init__(self, listen: Callable[[Any], Iterable[Any]], ledger: Any, environment: Any) -> None:
+    def __init__(self, listen: Callable[[Any], Iterable[Any]], ledger: Any, environment: Environment) -> None:
         self._listen, self._login = listen, ledger.login
         self._client = _WaitingClient(environment, ledger.host, ledger.user)
         self._received: list[Any] = []

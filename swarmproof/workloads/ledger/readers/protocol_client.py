@@ -1,9 +1,11 @@
 """Gives a reader or an invariant the client of a TCP or WebSocket user, outside the load and its statistics."""
 
+from __future__ import annotations
+
 import functools
 import logging
 import time
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.calls.client import CallClient
 from swarmproof.load.options import OptionMistake
@@ -20,6 +22,9 @@ from swarmproof.load.recording.failures import (
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 logger = logging.getLogger(__name__)
 
@@ -62,7 +67,7 @@ def _read_error(message: str, failure: RequestFailure) -> ReadError:
     return ReadError(message, 0 if is_cut else _REJECTED)
 
 
-def open_client(reader: ReadClient, environment: Any, user_classes: list[Any], host: str | None) -> CallClient:
+def open_client(reader: ReadClient, environment: Environment, user_classes: list[Any], host: str | None) -> CallClient:
     """Return a connected client of one of these classes, after its `on_connect`. Raises ReadError or BrokenReader."""
     user_class = _choose(user_classes, environment, host)
     if type(reader.protocol_user) is not user_class:
@@ -90,7 +95,7 @@ def open_client(reader: ReadClient, environment: Any, user_classes: list[Any], h
     return client
 
 
-def _choose(user_classes: list[Any], environment: Any, host: str | None) -> Any:
+def _choose(user_classes: list[Any], environment: Environment, host: str | None) -> Any:
     if host is not None:
         user_classes = [user for user in user_classes if user.resolved_host_text(environment) == host] or user_classes
     servers = {

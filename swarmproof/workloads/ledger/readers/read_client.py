@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
+from locust.env import Environment
 
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
@@ -104,11 +105,11 @@ class ReadClient(requests.Session):
     #: Whether the error of a failed connection includes that of its socket.
     names_causes = False
 
-    def __init__(self, environment: Any, host: str | None = None, user: Any = None) -> None:
+    def __init__(self, environment: Environment, host: str | None = None, user: Any = None) -> None:
         super().__init__()
         users = environment.user_classes
         hosts = {str(one).rstrip("/") for one in [host or environment.host] if one}
-        hosts = hosts or {user.host.rstrip("/") for user in users if str(user.host).startswith("http")}
+        hosts = hosts or {str(user.host).rstrip("/") for user in users if str(user.host).startswith("http")}
         self.base_url = hosts.pop() if len(hosts) == 1 else ""
         self.trust_env = False  # as in Locust's clients
         if host is None and any(getattr(user, "insecure", False) for user in users):

@@ -1,5 +1,7 @@
 """Calls a ledger's `read` or `lookup` function, and validates what it returns."""
 
+from __future__ import annotations
+
 import contextlib
 import random
 import re
@@ -37,6 +39,8 @@ from swarmproof.workloads.ledger.readers.read_writes import GENERATED_REF, REF_P
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 
 if TYPE_CHECKING:
+    from locust.env import Environment
+
     from swarmproof.workloads.ledger.ledger import Ledger
 
 CONCURRENT_LOOKUPS: Final = 8
@@ -87,7 +91,7 @@ class Snapshot:
 class Reader:
     """The reader of one ledger in one test. Its methods raise whatever the user's functions raise."""
 
-    def __init__(self, ledger: "Ledger", environment: Any) -> None:
+    def __init__(self, ledger: Ledger, environment: Environment) -> None:
         self.ledger = origin = ledger
         #: The time that the ledgers before it have for their work.
         self.lead_s = 0.0
@@ -354,7 +358,7 @@ class Reader:
         )
 
 
-def check_codes(ledger: "Ledger", client: ReadClient) -> None:
+def check_codes(ledger: Ledger, client: ReadClient) -> None:
     """Refuse the error codes that no user of this test can get. The users are unknown when a ledger is declared."""
     codes = (ledger.acknowledged_codes | ledger.refused_codes) - set(map(str, range(200, 600)))
     if codes and not client.protocol_users:

@@ -2,9 +2,9 @@
 
 import os
 from collections.abc import Sequence
-from typing import Any
 
 from locust import task
+from locust.env import Environment
 
 from swarmproof.users.framed import Reply
 from tests.users.line_scenario import LineCodec, LineUser
@@ -36,7 +36,7 @@ class RaisingUser(LineUser):
     codec = RaisingCodec
     request_name = "capitals"
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         super().__init__(environment)
         raise_in("__init__")
 

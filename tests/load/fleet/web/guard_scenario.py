@@ -5,6 +5,7 @@ import os
 from typing import Any
 
 from locust import User, constant, events, tag, task
+from locust.env import Environment
 
 if name := os.environ.get("IMPORTS"):
     getattr(importlib.import_module("swarmproof"), name)
@@ -18,7 +19,7 @@ def add_options(parser: Any) -> None:
 
 
 @events.init.add_listener
-def add_routes(environment: Any, web_ui: Any, **_: Any) -> None:
+def add_routes(environment: Environment, web_ui: Any, **_: Any) -> None:
     if web_ui is None:
         return
     changes = []

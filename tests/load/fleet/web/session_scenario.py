@@ -5,6 +5,7 @@ from typing import Any
 
 import gevent
 from locust import User, constant, events, task
+from locust.env import Environment
 
 from swarmproof import Ledger  # noqa: F401  (it brings the extension)
 
@@ -26,7 +27,7 @@ def on_start(**_: Any) -> None:
 
 
 @events.test_stop.add_listener
-def on_stop(environment: Any, **_: Any) -> None:
+def on_stop(environment: Environment, **_: Any) -> None:
     hold("hold-stop")
     if environment.parsed_options.colour == "failing":
         environment.process_exit_code = 7
