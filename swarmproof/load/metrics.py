@@ -19,14 +19,14 @@ from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.locust_adapter.http_clients.caught_responses import note_marked_failures
-from swarmproof.load.locust_adapter.runtime.jobs import inherit
+from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.task_starts import lateness_ns
 from swarmproof.load.locust_adapter.users import note_stopped_users, was_told_to_stop
 from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.distribution import LARGEST
 from swarmproof.records.measurements.metrics import BUILT_IN, COMPLETE, FAILED, GROUP, METRIC, TIME, UNFINISHED
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.group_blocks import CLOCKS, BlockClock
+from swarmproof.records.tracking.group_blocks import BlockClock
 from swarmproof.records.tracking.lineage import last_failure_ns, lineage
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -166,7 +166,7 @@ class _Block:
 @cache
 def _observe_scripts() -> None:
     """From the first group on, in this process."""
-    inherit(CLOCKS)
+    inherit_state()
     note_stopped_users()
     note_marked_failures()
 

@@ -16,7 +16,7 @@ from swarmproof.records.measurements.latency import FAILED, NO_RESPONSE, OK
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.service.rhythm import LONG_NS
-from swarmproof.records.tracking.user_life import USER_LIFE
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.transport.connecting import add_time
 
@@ -82,7 +82,7 @@ class HttpRecording(Recording):
             tally.intended.append(intended_ns)
             tally.call.append(call_ns)
             tally.returned.append(return_ns)
-            if (life := getattr(getcurrent() if greenlet is None else greenlet, USER_LIFE, None)) is not None:
+            if (life := greenlet_state(getcurrent() if greenlet is None else greenlet).life) is not None:
                 service = life.service
                 if (
                     return_ns - call_ns < LONG_NS

@@ -13,11 +13,12 @@ from locust.user.task import DefaultTaskSet, TaskSet
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
-from swarmproof.load.locust_adapter.users import STOPPING, note_stopped_users, was_told_to_stop
+from swarmproof.load.locust_adapter.users import STOPPING, note_stopped_users
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.task_times import TaskEnd
 from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.user_life import LANE, USER_LIFE, Lane, UserLife
+from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.user_life import Lane, UserLife
 
 UserCallback = Callable[[Any], None]
 
@@ -35,10 +36,10 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
         is_root = original is DefaultTaskSet.execute_task
 
         def execute_task(self: Any, task: Any) -> None:
-            greenlet = getcurrent()
-            if was_told_to_stop(greenlet):
+            state = greenlet_state(getcurrent())
+            if state.was_told_to_stop:
                 sleep(0)  # a kill that was queued during the think time must arrive here, not inside the task
-            life: UserLife | None = getattr(greenlet, USER_LIFE, None)
+            life = state.life
             is_function = type(task) is FunctionType
             if life is None or (not is_function and is_task_set(task)):
                 original(self, task)
@@ -47,7 +48,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                 on_first_task(self.user)
             life.tasks += 1
             runs, service = life.task_runs[task.__qualname__ if is_function else task_name(task)], life.service
-            lane = lane_of(greenlet)
+            lane = state.lane or lane_of(getcurrent())
             lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
             weight, began_ns = (0, 0) if runs.untimed > 0 else (runs.begin(), monotonic_ns())
             try:
@@ -76,10 +77,10 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
 
 
 def lane_of(greenlet: Any) -> Lane:
-    lane: Lane | None = getattr(greenlet, LANE, None)
-    if lane is None:
-        setattr(greenlet, LANE, lane := Lane())
-    return lane
+    state = greenlet_state(greenlet)
+    if state.lane is None:
+        state.lane = Lane()
+    return state.lane
 
 
 def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:

@@ -26,7 +26,8 @@ from swarmproof.load.locust_adapter.task_starts import current_gate
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.task_times import TaskEnd
 from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.user_life import UserLife, life_of
+from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.user_life import UserLife
 
 
 class _Uncounted(TaskRuns):
@@ -103,10 +104,11 @@ class TaskLoop(DefaultTaskSet):
         # Whether there is a `wait_time` is asked once: finding it costs as much as calling it.
         goes_on = isinstance(pace, closed_loop) and user.wait_time is not None
         is_open = type(pace) is not closed_loop
-        task, life = queue.popleft(), life_of(getcurrent()) or _UNRECORDED
+        state = greenlet_state(getcurrent())
+        task, life = queue.popleft(), state.life or _UNRECORDED
         previous: Any = None  # the last plain task, whose count is `runs`
         runs, runs_of = _NOT_INLINED, self._runs_of
-        lane, service, is_recorded = lane_of(getcurrent()), life.service, life is not _UNRECORDED
+        lane, service, is_recorded = state.lane or lane_of(getcurrent()), life.service, life is not _UNRECORDED
         lane.has_failed = False
         while True:
             if task is not previous:

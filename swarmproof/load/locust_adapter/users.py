@@ -17,6 +17,7 @@ from requests import RequestException
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.user_life import count_think_time
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
@@ -43,14 +44,14 @@ def note_stopped_users() -> None:
     @patches.around(User, "stop")
     def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
         if self._greenlet not in (None, getcurrent()):
-            self._greenlet.was_told_to_stop = True
+            greenlet_state(self._greenlet).was_told_to_stop = True
         if state_of(self) == STOPPING and not force:  # older Locusts raise an error if a stop overtakes another
             return False
         return stop(self, force)
 
 
 def was_told_to_stop(greenlet: Any) -> bool:
-    return getattr(greenlet, "was_told_to_stop", False)
+    return greenlet_state(greenlet).was_told_to_stop
 
 
 def wait_interruptibly(user: Any, source: Any) -> Any:

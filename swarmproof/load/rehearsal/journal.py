@@ -12,6 +12,7 @@ from pathlib import Path
 from traceback import walk_stack, walk_tb
 from types import FrameType
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 from gevent import get_hub, getcurrent
 
@@ -166,6 +167,9 @@ class Journal:
         self._earlier_secrets: list[str] = []
         self.user_number = 1
         self._writes: deque[Capture] = deque(maxlen=_MAX_WRITES)
+        #: By greenlet: its actor, and the step that spawned it.
+        self._actors: WeakKeyDictionary[Any, Actor] = WeakKeyDictionary()
+        self._origins: WeakKeyDictionary[Any, OpenStep] = WeakKeyDictionary()
         self._last_failure: object = None
         self._last_violation: Violation | None = None
 
@@ -173,7 +177,7 @@ class Journal:
     def _actor(self) -> Actor:
         if getcurrent() is get_hub():  # pushes are handled in the event loop
             return self._receiver
-        actors = (getattr(greenlet, "rehearsal_actor", None) for greenlet in lineage(getcurrent()))
+        actors = (self._actors.get(greenlet) for greenlet in lineage(getcurrent()))
         return next(filter(None, actors), self._nobody)
 
     @property
@@ -183,13 +187,13 @@ class Journal:
     def begin(self, owner: str, name: str, *, is_optional: bool = False) -> OpenStep:
         """End the step of the current greenlet, and begin its next one."""
         self.end()
-        actor = vars(getcurrent()).setdefault("rehearsal_actor", Actor())
+        actor = self._actors.setdefault(getcurrent(), Actor())
         step = actor.step = OpenStep(Step(owner, name, user_number=self.user_number if owner else 1), is_optional)
         write_entry(Began(owner, name))
         return step
 
     def end(self) -> None:
-        actor = getattr(getcurrent(), "rehearsal_actor", None)
+        actor = self._actors.get(getcurrent())
         if actor is not None and (step := actor.step) is not None:
             actor.step = None
             self._recall_login(actor, step)
@@ -333,12 +337,12 @@ class Journal:
         return destination.page if destination else ""
 
     def on_spawn(self, greenlet: Any) -> None:
-        if (actor := getattr(getcurrent(), "rehearsal_actor", None)) and actor.step:
-            greenlet.rehearsal_origin, actor.step.has_spawned = actor.step, True
+        if (actor := self._actors.get(getcurrent())) and actor.step:
+            self._origins[greenlet], actor.step.has_spawned = actor.step, True
 
     def _credit_spawner(self) -> None:
         for greenlet in lineage(getcurrent()):
-            if (step := getattr(greenlet, "rehearsal_origin", None)) and step.awaits_greenlet:
+            if (step := self._origins.get(greenlet)) and step.awaits_greenlet:
                 step.awaits_greenlet, notes = False, ["its greenlet has now sent a request"]
                 self._close(OpenStep(replace(step.result, notes=notes, was_tried=True, may_need_others=False)))
 

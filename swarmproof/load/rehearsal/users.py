@@ -35,6 +35,7 @@ from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 #: After a step has taken this long, the next class starts.
 _HEAD_START_S: Final = 1.0
@@ -222,11 +223,15 @@ class ClassRehearsal:
         lines = script_lines((frame, frame.f_lineno or frame.f_code.co_firstlineno) for frame in frames)
         # gevent's compiled events and queues have no frames.
         is_idle = step.has_overslept or is_users(frames[0]) or is_synchronizing(frames[0])
-        stream: Any = getattr(greenlet, "latest_stream", None)
+        stream = greenlet_state(greenlet).latest_stream
         now_ns = time.monotonic_ns()
         # What arrives in the background does not excuse a task that waits for a reply.
-        is_reading = stream is not None and (stream.is_awaited or is_idle or greenlet is gevent.getcurrent())
-        if step.is_task and ((is_reading and stream.is_flowing(now_ns)) or (is_idle and step.gets_pushes(now_ns))):
+        is_reading = (
+            stream is not None
+            and stream.is_flowing(now_ns)
+            and (stream.is_awaited or is_idle or greenlet is gevent.getcurrent())
+        )
+        if step.is_task and (is_reading or (is_idle and step.gets_pushes(now_ns))):
             step.was_receiving = self._journal.has_activity = True
             step.note("was still receiving events or pushes when --task-timeout stopped it")
             return

@@ -9,9 +9,9 @@ from typing import Any, Protocol
 from gevent import get_hub, getcurrent
 from locust.exception import StopUser
 
-from swarmproof.load.locust_adapter.task_starts import GreenletSchedule
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, wait_interruptibly
 from swarmproof.load.scheduling.messages import SHARED
+from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 
 
 class TaskSource(Protocol):

@@ -18,6 +18,7 @@ from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import ON_STOP_S
 from swarmproof.records.loads.profile import LoadGroup
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 
 @dataclass(slots=True)
@@ -110,7 +111,7 @@ class UserPool:
 
     def _follow(self, occupant: _Occupant, greenlet: Any) -> None:
         occupant.greenlet, self._by_greenlet[greenlet] = greenlet, occupant
-        greenlet.scheduler_gate = occupant.gate
+        greenlet_state(greenlet).pool_gate = occupant.gate
         greenlet.rawlink(self._vacate)
 
     def _stop(self, occupant: _Occupant) -> None:
@@ -143,5 +144,5 @@ def _interrupt(occupant: _Occupant) -> None:
     """Decide in the event loop: a queued kill could arrive after the user has gone on to its `on_stop`."""
     gate, greenlet = occupant.gate, occupant.greenlet
     if gate.is_retiring and not (gate.is_leaving or greenlet.dead):
-        gate.is_leaving = greenlet.was_told_to_stop = True
+        gate.is_leaving = greenlet_state(greenlet).was_told_to_stop = True
         greenlet.throw()

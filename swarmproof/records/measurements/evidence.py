@@ -23,6 +23,7 @@ from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.routes import Redirects
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import note_failure
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
@@ -115,15 +116,14 @@ def shortage_in(error: BaseException | None) -> str:
 
 def note_loss(greenlet: Any, at_ns: int | None) -> None:
     """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
-    greenlet.lost_request_ns = at_ns
+    greenlet_state(greenlet).lost_request_ns = at_ns
     if at_ns is not None:
         note_failure(greenlet, at_ns)
 
 
 def loss_of(greenlet: Any) -> int | None:
     """What was noted last."""
-    at_ns: int | None = getattr(greenlet, "lost_request_ns", None)
-    return at_ns
+    return greenlet_state(greenlet).lost_request_ns
 
 
 class Place(NamedTuple):

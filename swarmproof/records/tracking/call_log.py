@@ -25,6 +25,7 @@ from swarmproof.records.tracking.call_outcomes import (
     CallOutcome,
     Delivery,
 )
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 _URL: Final = re.compile(r"(?:\w++://[^/?#]*+|)([^?#;]*+)([^#]*+)")
 #: A redirect is looked for among so many of the latest attempts, as an event loop interleaves requests.
@@ -257,11 +258,10 @@ def current_log() -> CallLog | None:
     """Return the log of the current greenlet, if anybody wants its attempts."""
     greenlet = getcurrent()
     log: CallLog | None = OBSERVERS.get(greenlet)
-    if log is None and LISTENERS:
-        try:
-            log = greenlet.call_log
-        except AttributeError:
-            log = greenlet.call_log = CallLog()
+    if log is None and LISTENERS and not (state := greenlet_state(greenlet)).is_unobserved:
+        log = state.call_log
+        if log is None:
+            log = state.call_log = CallLog()
     return log
 
 
@@ -273,15 +273,12 @@ def log_for(method: object) -> CallLog | None:
 @contextlib.contextmanager
 def unobserved() -> Iterator[None]:
     """Hide what the current greenlet does meanwhile, such as a reconnect, from its blocks and from the listeners."""
-    state = vars(getcurrent())
-    of_block, outside = OBSERVERS.pop(getcurrent(), None), state.get("call_log", False)
-    state["call_log"] = None
+    state = greenlet_state(getcurrent())
+    of_block, was_unobserved = OBSERVERS.pop(getcurrent(), None), state.is_unobserved
+    state.is_unobserved = True
     try:
         yield
     finally:
-        if outside is False:
-            del state["call_log"]
-        else:
-            state["call_log"] = outside
+        state.is_unobserved = was_unobserved
         if of_block is not None:
             of_block.resume()

@@ -1,21 +1,19 @@
 """The clock of a group's block. Under a rate it includes late starts, but not the generator's waits for due times."""
 
 from time import monotonic_ns
-from typing import Any, Final
+from typing import Any
 
 from gevent import getcurrent
 
 from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.stream_life import last_data_ns
-
-#: The attribute of a greenlet that has the clocks of the blocks which it works for.
-CLOCKS: Final = "group_clocks"
 
 
 class BlockClock:
     """Runs for the current greenlet, and for the work that it starts, until `close`."""
 
-    __slots__ = ("_due_ns", "_greenlet", "_paused_ns", "_sending", "_waited_ns", "_waiting", "begin_ns")
+    __slots__ = ("_due_ns", "_paused_ns", "_sending", "_state", "_waited_ns", "_waiting", "begin_ns")
 
     def __init__(self, late_ns: int) -> None:
         self.begin_ns = monotonic_ns()
@@ -23,8 +21,8 @@ class BlockClock:
         self._waited_ns = self._paused_ns = 0
         self._waiting: set[Any] = set()
         self._sending: set[Any] = set()
-        self._greenlet = getcurrent()
-        setattr(self._greenlet, CLOCKS, (*current_clocks(), self))
+        self._state = greenlet_state(getcurrent())
+        self._state.group_clocks += (self,)
 
     def note_wait(self) -> None:
         """The current greenlet begins to wait for a due time."""
@@ -73,9 +71,9 @@ class BlockClock:
 
     def close(self, end_ns: int) -> int:
         """Return the block's time."""
-        setattr(self._greenlet, CLOCKS, tuple(one for one in getattr(self._greenlet, CLOCKS) or () if one is not self))
+        self._state.group_clocks = tuple(clock for clock in self._state.group_clocks if clock is not self)
         return min(end_ns, self._paused_ns or end_ns) - self._due_ns - self._waited_ns
 
 
 def current_clocks() -> tuple[BlockClock, ...]:
-    return getattr(getcurrent(), CLOCKS, None) or ()
+    return greenlet_state(getcurrent()).group_clocks

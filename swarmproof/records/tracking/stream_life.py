@@ -43,6 +43,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_RESPONSE
 from swarmproof.records.service.rhythm import overdue_after_ns
 from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.user_life import life_of
 
 #: Outside a test, request names have no limit. Further ones share the records of this name.
@@ -193,8 +194,8 @@ class StreamLife:
             #: Whether the script is waiting for it. Silence that nobody waits through is no stall.
             self.is_awaited = False
             self.is_open = True
-            greenlet: Any = getcurrent()
-            greenlet.latest_stream, self.reader = self, ref(greenlet)
+            greenlet = getcurrent()
+            greenlet_state(greenlet).latest_stream, self.reader = self, ref(greenlet)
             streams.open.add(self)
             self._service = service or (life.service if (life := life_of(greenlet)) else None)
             #: From when on the service is told of the next data, or of the next event.
@@ -460,7 +461,7 @@ def never_began(operation: str, due_ns: int, end_ns: int, *, is_timeout: bool) -
 
 def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
     """Return since when the current greenlet's request has been unanswered; `now_ns` if it is reading a stream."""
-    life: StreamLife | None = getattr(getcurrent(), "latest_stream", None)
+    life = greenlet_state(getcurrent()).latest_stream
     if life is None or life.last_ns <= sent_ns:
         return sent_ns
     return now_ns if life.was_stopped else life.last_ns
@@ -468,7 +469,7 @@ def waiting_since_ns(sent_ns: int, now_ns: int) -> int:
 
 def last_data_ns(since_ns: int) -> int:
     """Return when the current greenlet's latest stream last had data; 0 unless it has one that was due since then."""
-    life: StreamLife | None = getattr(getcurrent(), "latest_stream", None)
+    life = greenlet_state(getcurrent()).latest_stream
     return life.last_ns if life is not None and life._due_ns >= since_ns else 0
 
 

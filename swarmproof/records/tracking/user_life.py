@@ -19,11 +19,8 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.service.routes import Destination, route_of
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
-#: The attribute of a user's greenlet, and of the greenlets and jobs that it starts, which holds its `UserLife`.
-USER_LIFE: Final = "user_life"
-#: The same for the `Lane`, which a greenlet gets with its first task.
-LANE: Final = "task_lane"
 #: Called with the name, destination, response and duration of a request whose redirect interrupts its user's service.
 redirect_listeners: Final[list[Callable[[str, str, Any, int], None]]] = []
 
@@ -80,13 +77,12 @@ class UserLife:
 
 
 def life_of(greenlet: Any) -> UserLife | None:
-    life: UserLife | None = getattr(greenlet, USER_LIFE, None)
-    return life
+    return greenlet_state(greenlet).life
 
 
 def fail_task() -> None:
     """Note that a request of the current greenlet's task has failed."""
-    if (lane := getattr(getcurrent(), LANE, None)) is not None:
+    if (lane := greenlet_state(getcurrent()).lane) is not None:
         lane.has_failed = True
 
 
@@ -119,7 +115,7 @@ def count_redirect(operation: str, destination: Destination, response: Any, took
         evidence = recorder.evidence
         if not destination.is_same_path:  # another query is usual after a form, so invariants have no reason for doubt
             evidence.count_diversion(operation, destination.page)
-        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+        if (life := greenlet_state(getcurrent()).life) is not None:
             route, service = route_of(operation), life.service
             if not (page := service.repeat_redirect(operation, destination.page)):
                 page = service.note_redirect(operation, redact(destination.page)[:TEXT_KEPT])
@@ -173,7 +169,7 @@ def note_request_name(life: UserLife | None, operation: str) -> None:
 def count_think_time(seconds: float) -> None:
     """Count a think time that the current user begins."""
     try:
-        if (life := getattr(getcurrent(), USER_LIFE, None)) is not None:
+        if (life := greenlet_state(getcurrent()).life) is not None:
             recorder.evidence.load.classes[life.class_name].think_s += float(seconds)
     except Exception as error:
         internal_errors.add_and_log(error)

@@ -13,7 +13,8 @@ from locust.env import Environment
 from locust.exception import StopUser
 from locust.user.markov_taskset import MarkovTaskSet, transition
 
-from swarmproof.load.locust_adapter.task_starts import GreenletSchedule, schedule_tasks, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import schedule_tasks, take_lateness_ns
+from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 
 
 @pytest.fixture(autouse=True)

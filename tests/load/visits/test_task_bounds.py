@@ -19,7 +19,7 @@ from locust.exception import StopUser
 import swarmproof
 from swarmproof.load.feeds.errors import FeedUsedUp
 from swarmproof.load.locust_adapter.task_lists import why_endless, why_no_visits, why_unschedulable
-from swarmproof.load.locust_adapter.task_starts import GreenletSchedule, schedule_tasks, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import schedule_tasks, take_lateness_ns
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, set_task_set
 from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.tasks import Tasks
@@ -27,6 +27,7 @@ from swarmproof.load.timing.pace import Pace
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import TASKS
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
+from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 
 LATE_NS = 10**12
 trace: list[str] = []

@@ -19,7 +19,8 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.user_life import USER_LIFE, UserLife
+from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.user_life import UserLife
 from swarmproof.workloads.ledger.recording.attempts import outcome
 from swarmproof.workloads.ledger.recording.blocks import Block
 from swarmproof.workloads.ledger.recording.edits import Edit
@@ -45,7 +46,7 @@ def run(tmp_path):
 def life(monkeypatch):
     """A run gives one to each user's greenlet."""
     state = UserLife("Guest", defaultdict(TaskRuns), UserService.unrecorded(), tasks=1)
-    monkeypatch.setitem(vars(getcurrent()), USER_LIFE, state)
+    monkeypatch.setattr(greenlet_state(getcurrent()), "life", state)
 
 
 def test_methods_named_connect_and_listen_are_requests(server, run):

@@ -18,9 +18,7 @@ from swarmproof.load.fleet.observing import script_objects
 from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
-from swarmproof.load.locust_adapter.task_starts import task_ended_ns
 from swarmproof.load.locust_adapter.users import WAITING, state_of
-from swarmproof.load.locust_adapter.visits.slots import slot_of
 from swarmproof.records.measurements.evidence import (
     BLOCKED_AFTER_S,
     USERS_ASLEEP,
@@ -30,6 +28,7 @@ from swarmproof.records.measurements.evidence import (
     USERS_STARTED,
 )
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import lineage
 from swarmproof.records.tracking.stream_life import open_streams
 
@@ -42,13 +41,14 @@ _SYNCHRONIZATION: Final = frozenset({"queue", "threading", "gevent.thread", "gev
 def note_activity(now_ns: int) -> None:
     """Note that the current greenlet has reported a request, so that its user does not count as blocked."""
     current = gevent.getcurrent()
-    if hasattr(current, "is_counted"):  # only users are counted
-        current.reported_ns = now_ns
-    elif slot := slot_of(current):
-        current.reported_ns = slot.placeholder.greenlet.reported_ns = now_ns
+    state = greenlet_state(current)
+    if state.is_counted_user:
+        state.reported_ns = now_ns
+    elif slot := state.slot:
+        state.reported_ns = greenlet_state(slot.placeholder.greenlet).reported_ns = now_ns
     else:
         for greenlet in lineage(current):
-            greenlet.reported_ns = now_ns
+            greenlet_state(greenlet).reported_ns = now_ns
 
 
 @dataclass(slots=True)
@@ -81,15 +81,16 @@ class BlockedUsers:
             yield
         for stream in open_streams():  # a user that receives data is not blocked
             for greenlet in lineage(reader) if (reader := stream.reader()) is not None else ():
-                greenlet.reported_ns = max(getattr(greenlet, "reported_ns", 0), stream.last_ns)
+                state = greenlet_state(greenlet)
+                state.reported_ns = max(state.reported_ns, stream.last_ns)
             yield
         stayed = 0
         for greenlet in list(self._runner.user_greenlets):
             if not greenlet.dead and greenlet.args:
                 self._inspect(greenlet, greenlet.args[0])
                 stayed += 1
-                if not getattr(greenlet, "is_counted", False):
-                    greenlet.is_counted, self._users = True, self._users + 1
+                if not (state := greenlet_state(greenlet)).is_counted_user:
+                    state.is_counted_user, self._users = True, self._users + 1
                     recorder.evidence.count_activity(USERS_STARTED, 1)
                     self._starting.add(greenlet)
             yield
@@ -108,21 +109,21 @@ class BlockedUsers:
 
     def _inspect(self, greenlet: Any, user: Any) -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
-        running, sent_ns = greenlet, 0
-        if slot := slot_of(greenlet):
+        state, running, sent_ns = greenlet_state(greenlet), greenlet, 0
+        if slot := state.slot:
             if slot.visitor is None:
                 sent_ns = slot.last_visit_ns
             else:
                 user, running = slot.visitor, slot.visitor.greenlet
-        wait, running.blocked_task = self._waits.pop(greenlet, None), None
+        wait, greenlet_state(running).blocked_task = self._waits.pop(greenlet, None), None
         # Our own clients fire no event for a success; their pace knows when the last request ended.
         ready_ns = 0 if slot and running is greenlet else script_objects.ready_ns(user)
-        reported_ns = max(getattr(greenlet, "reported_ns", 0), ready_ns)
+        reported_ns = max(state.reported_ns, ready_ns)
         is_waiting = state_of(user) == WAITING
         # Only with those, with Locust's HTTP clients and between visits is it known that nothing was sent.
         sent_ns = max(ready_ns, last_request_ns(user), sent_ns)
-        before, greenlet.activity_ns = getattr(greenlet, "activity_ns", None), max(reported_ns, sent_ns)
-        if greenlet.activity_ns == before:
+        before, state.activity_ns = state.activity_ns, max(reported_ns, sent_ns)
+        if state.activity_ns == before:
             recorder.evidence.count_activity(USERS_QUIET, 1)
             if sent_ns and (is_waiting or _sleeps(running.gr_frame)):
                 recorder.evidence.count_activity(USERS_ASLEEP, 1)
@@ -136,14 +137,14 @@ class BlockedUsers:
             )
             wait = _Wait(frames[-1], place, now_ns, now_ns, is_of_script)
         else:
-            running.blocked_task = wait.task  # `script_exceptions` asks whether a call that raised had waited
+            greenlet_state(running).blocked_task = wait.task  # shows later that a call which raised had waited
         wait.seen_ns = now_ns
         self._waits[greenlet] = wait
 
     def _record(self, greenlet: Any) -> None:
-        wait = self._waits.pop(greenlet)
+        wait, state = self._waits.pop(greenlet), greenlet_state(greenlet)
         waited_s = (wait.seen_ns - wait.since_ns) / 1e9
-        active_ns = max(getattr(greenlet, "reported_ns", 0), task_ended_ns(greenlet))
+        active_ns = max(state.reported_ns, state.task_ended_ns)
         if waited_s >= BLOCKED_AFTER_S and active_ns <= wait.since_ns:
             recorder.evidence.add_blocked(wait.place, 1, waited_s)
             if wait.is_of_script and wait.place in recorder.evidence.blocked:

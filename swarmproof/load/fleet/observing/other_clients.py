@@ -39,11 +39,11 @@ from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import (
-    LANE,
     UserLife,
     count_foreign_request,
     count_redirect,
@@ -139,7 +139,8 @@ class OthersRequests:
 
 def _count_if_indirect(greenlet: Any) -> None:
     """A thread that one user's `on_start` has started may report the requests of all users."""
-    if getattr(greenlet, LANE, None) is not None or (life := life_of(greenlet)) is None:
+    state = greenlet_state(greenlet)
+    if state.lane is not None or (life := state.life) is None:
         return
     if not any(isinstance(argument, User) for argument in getattr(greenlet, "args", ())):
         recorder.evidence.load.classes[life.class_name].indirect += 1

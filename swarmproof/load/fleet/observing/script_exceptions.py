@@ -29,6 +29,7 @@ from swarmproof.load.own_options import own_option
 from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import last_failure_ns, note_failure
 from swarmproof.records.tracking.stream_life import is_counted
@@ -111,12 +112,13 @@ def _user_of(user_instance: Any) -> User | None:
 def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, int] | None:
     """Return how and in which second the current user's call failed, if its client has not reported that."""
     greenlet, now_ns = getcurrent(), time.monotonic_ns()
-    follows_failure = has_loss and (loss_of(greenlet) or 0) > getattr(greenlet, "raised_ns", 0)
-    greenlet.raised_ns = now_ns
+    state = greenlet_state(greenlet)
+    follows_failure = has_loss and (state.lost_request_ns or 0) > state.raised_ns
+    state.raised_ns = now_ns
     note_unreported_shortage(exception)
     failure = unreported_failure(exception, follows_failure=follows_failure)
     frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
-    if failure is CallFailure.CONNECTION and getattr(greenlet, "blocked_task", None) in frames:
+    if failure is CallFailure.CONNECTION and state.blocked_task in frames:
         failure = CallFailure.TIMEOUT  # a library that keeps its own deadline raises no TimeoutError
     if failure in BROKEN_CALLS:
         note_failure(greenlet, now_ns)  # later tasks may lack its result

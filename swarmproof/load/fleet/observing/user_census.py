@@ -21,10 +21,9 @@ from swarmproof.load.fleet.observing.script_objects import attribute_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
-from swarmproof.load.locust_adapter.runtime.jobs import inherit
+from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
-from swarmproof.load.locust_adapter.task_starts import POOL_GATE
 from swarmproof.load.locust_adapter.users import (
     WAITING,
     is_between_tasks,
@@ -45,8 +44,9 @@ from swarmproof.records.service.class_service import ProcessService
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.idle_users import count_if_idle, idleness_of
-from swarmproof.records.tracking.user_life import LANE, USER_LIFE, UserLife, life_of
+from swarmproof.records.tracking.user_life import UserLife, life_of
 
 #: A logged message can differ for each visit, so only this many are kept.
 _MAX_VISIT_ERRORS: Final = 20
@@ -75,8 +75,7 @@ class UserCensus:
     def start(self) -> None:
         if not self._is_installed:
             self._is_installed = True
-            inherit(USER_LIFE)
-            inherit(LANE)
+            inherit_state()
             count_tasks(self._list_tasks, note_end)
             watch_users(self._environment.runner, self._on_asked, self._on_user_start)
         Slot.observer, self._service = _VisitCensus(), ProcessService()
@@ -139,7 +138,8 @@ class UserCensus:
         class_name = type(user).__name__
         service = UserService(self._service.of_class(class_name), partial(_is_asleep, user))
         life = UserLife(class_name, self._task_runs.setdefault(class_name, defaultdict(TaskRuns)), service)
-        vars(user.greenlet).update({USER_LIFE: life, LANE: None})  # another user's task may have started it
+        state = greenlet_state(user.greenlet)
+        state.life, state.lane = life, None  # another user's task may have started it
         user.greenlet.rawlink(partial(self._on_user_end, user, life))
         wrap_on_stop(user, partial(_note_end_and_stop, user))
         if class_name in self._with_load:
@@ -165,7 +165,7 @@ class UserCensus:
             return
         has_ended_itself = self._running[class_name] < self._asked.get(class_name, 0)  # or else in a ramp-down
         is_still_counted = False
-        if gate := getattr(greenlet, POOL_GATE, None):
+        if gate := greenlet_state(greenlet).pool_gate:
             has_ended_itself = not gate.is_retiring
             if gate.is_retiring or not gate.keeps_think_time:  # a rate adds another user when it needs one
                 self._asked[class_name] -= 1
@@ -231,7 +231,7 @@ def _report_task(class_name: str, name: str, runs: TaskRuns) -> None:
 
 def _is_asleep(user: Any) -> bool:
     """The engine's users are always in the waiting state. The scheduler wakes a free user in order to end it."""
-    if (gate := getattr(user.greenlet, POOL_GATE, None)) is not None and gate.lacks_work:
+    if (gate := greenlet_state(user.greenlet).pool_gate) is not None and gate.lacks_work:
         return True
     return state_of(user) == WAITING and attribute_of(user, "engine_connection") is None
 

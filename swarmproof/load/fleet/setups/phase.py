@@ -32,6 +32,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run.setup_status import SetupStatus
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import lineage
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -97,13 +98,13 @@ class SetupPhase:
 
     def _run_now(self, name: str) -> None:
         """Wait for a setup's value. If any setup has failed, that is reported once, and the caller only ends."""
-        chains = (getattr(greenlet, "setup_chain", ()) for greenlet in lineage(gevent.getcurrent()))
+        chains = (greenlet_state(greenlet).setup_chain for greenlet in lineage(gevent.getcurrent()))
         callers: tuple[str, ...] = next(filter(None, chains), ())
         if name in callers:
             raise SetupError(f"{name}() is needed for its own value: {' -> '.join((*callers, name))}")
         if name not in self._greenlets and not self._is_over:
             self._greenlets[name] = gevent.spawn(self._run, name)
-            self._greenlets[name].setup_chain = (*callers, name)
+            greenlet_state(self._greenlets[name]).setup_chain = (*callers, name)
         if not self._is_over:
             self._greenlets[name].join()
         if self._is_over or name not in SETUPS.encoded:

@@ -33,16 +33,17 @@ from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTO
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
 from swarmproof.load.locust_adapter.patches import add_method, wrap
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
-from swarmproof.load.locust_adapter.task_starts import TASK_PART, lateness_ns, note_request, take_lateness_ns
+from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.stream_life import leave_all, never_began
-from swarmproof.records.tracking.user_life import USER_LIFE, count_foreign_request, life_of
+from swarmproof.records.tracking.user_life import count_foreign_request, life_of
 
 #: A response time that the histograms would store as 0 means, like None, that the event was not timed.
 _LEAST_TIME_NS = 1_000
@@ -303,11 +304,12 @@ def record_request(
     A caller outside the request's greenlet passes `late_ns`, the lateness of its task, and counts it for its user.
     """
     greenlet = getcurrent()
+    state = greenlet_state(greenlet)
     if late_ns is None:
-        late_ns = take_lateness_ns(greenlet, took_ns, return_ns) if hasattr(greenlet, TASK_PART) else 0
-        count_foreign_request(getattr(greenlet, USER_LIFE, None), operation, outcome, took_ns or 0, return_ns)
+        late_ns = take_lateness_ns(greenlet, took_ns, return_ns) if state.task_part else 0
+        count_foreign_request(state.life, operation, outcome, took_ns or 0, return_ns)
     recorder.evidence.heard.add(operation)
-    greenlet.last_success = (operation, return_ns) if outcome == OK else None
+    state.last_success = (operation, return_ns) if outcome == OK else None
     if took_ns is None or took_ns < _LEAST_TIME_NS:
         recorder.latency.record_untimed(operation, return_ns, outcome)
     else:

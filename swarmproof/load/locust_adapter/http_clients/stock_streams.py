@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import fail_aft
 from swarmproof.load.locust_adapter.http_clients.read_ahead import ReadAhead
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, EventParser, check_response, is_event_stream
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.stream_life import StreamLife, fails_block, mark_counted
 from swarmproof.records.tracking.timed_events import ALREADY_READ, RawEvents, timed_events
 
@@ -144,7 +145,7 @@ class StockStream:
 
     def reported(self) -> None:
         """The current greenlet has just fired the request's event."""
-        self._event, self._success = None, getattr(getcurrent(), "last_success", None)
+        self._event, self._success = None, greenlet_state(getcurrent()).last_success
 
 
 def _content_type(response: Any) -> str:

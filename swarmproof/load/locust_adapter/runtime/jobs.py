@@ -9,12 +9,11 @@ from typing import Any
 from gevent import Greenlet, getcurrent
 
 from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.records.tracking.greenlet_state import GreenletState, greenlet_state
 
 Job = Callable[[], Any]
 Submit = Callable[[Job], Future[Any]]
 
-#: By the name of a greenlet's attribute, what turns its value into that of the work which the greenlet starts.
-_inherited: dict[str, Callable[[Any], Any]] = {}
 _interceptors: list[Callable[[Submit, Job], Future[Any]]] = []
 
 
@@ -32,36 +31,30 @@ def _submit(original: Function, executor: Any, function: Any, /, *arguments: Any
     return submit(functools.partial(function, *arguments, **named))
 
 
-def inherit(attribute: str, derive: Callable[[Any], Any] = lambda value: value) -> None:
-    """From now on, greenlets and executor jobs get this attribute from the greenlet that starts them."""
-    if not _inherited:
-        Greenlet.add_spawn_callback(_on_spawn)
-        intercept_jobs(_submit_for_current)
-    _inherited[attribute] = derive
-
-
-def _inheritance() -> dict[str, Any]:
-    state = vars(getcurrent())
-    return {name: derive(state[name]) for name, derive in _inherited.items() if state.get(name)}
+@functools.cache
+def inherit_state() -> None:
+    """From now on, greenlets and executor jobs inherit from the `GreenletState` of the greenlet that starts them."""
+    Greenlet.add_spawn_callback(_on_spawn)
+    intercept_jobs(_submit_for_current)
 
 
 def _on_spawn(greenlet: Any) -> None:
-    vars(greenlet).update(_inheritance())
+    greenlet_state(greenlet).inherit_from(greenlet_state(getcurrent()))
 
 
 def _submit_for_current(submit: Submit, job: Job) -> Future[Any]:
     """An executor's thread works for whoever submitted its current job, not for the greenlet that caused its start."""
-    state = _inheritance() | {"job_submitter": weakref.ref(getcurrent())}
-
-    def adopt(values: dict[str, Any]) -> None:
-        for name in (*_inherited, "job_submitter"):
-            setattr(getcurrent(), name, values.get(name))
+    submitter, at_submission = weakref.ref(getcurrent()), GreenletState()
+    at_submission.inherit_from(greenlet_state(getcurrent()))
 
     def run() -> Any:
-        adopt(state)
+        state = greenlet_state(getcurrent())
+        state.inherit_from(at_submission)
+        state.job_submitter = submitter
         try:
             return job()
         finally:
-            adopt({})
+            state.inherit_from(GreenletState())
+            state.job_submitter = None
 
     return submit(run)

@@ -14,12 +14,12 @@ from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 from locust.user.users import PytestUser
 
-from swarmproof.load.locust_adapter.runtime.jobs import inherit
+from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import set_task_set
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 logger = logging.getLogger(__name__)
 
-_LEFTOVERS: Final = "visit_leftovers"
 _WITH_USER: Final = TaskSet | HttpSession | FastHttpSession
 
 
@@ -30,7 +30,7 @@ class Leftovers:
         _watch_spawns()
         self.spawned: set[Any] = set()
         self.closers: list[Callable[[], None]] = []
-        setattr(getcurrent(), _LEFTOVERS, self)
+        greenlet_state(getcurrent()).leftovers = self
 
     def wait_for(self, is_awaited: Callable[[Any], bool]) -> None:
         for greenlet in self._running():
@@ -57,18 +57,18 @@ class Leftovers:
 
 def close_after_visit(close: Callable[[], None]) -> None:
     """Call `close` when the current visit ends, if there is one."""
-    if leftovers := getattr(getcurrent(), _LEFTOVERS, None):
+    if leftovers := greenlet_state(getcurrent()).leftovers:
         leftovers.closers.append(close)
 
 
 @functools.cache
 def _watch_spawns() -> None:
     def note(greenlet: Any) -> None:
-        if leftovers := getattr(getcurrent(), _LEFTOVERS, None):
+        if leftovers := greenlet_state(getcurrent()).leftovers:
             leftovers.spawned.add(greenlet)
             greenlet.rawlink(leftovers.spawned.discard)
 
-    inherit(_LEFTOVERS)
+    inherit_state()
     gevent.Greenlet.add_spawn_callback(note)
 
 

@@ -14,7 +14,7 @@ import logging
 import sys
 from collections.abc import Callable
 from time import monotonic_ns
-from typing import Any, Final, Protocol
+from typing import Any, Protocol
 
 import gevent
 from gevent import GreenletExit, get_hub, getcurrent
@@ -25,22 +25,15 @@ from locust.runners import Runner, locust_exception_handler
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
-from swarmproof.load.locust_adapter.task_starts import (
-    GATE,
-    TASK_PART,
-    GreenletSchedule,
-    current_gate,
-    has_fresh_sessions,
-)
+from swarmproof.load.locust_adapter.task_starts import current_gate, has_fresh_sessions
 from swarmproof.load.locust_adapter.users import RUNNING, STOPPING, WAITING, unwrap_on_stop, wrap_on_stop
 from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.user_life import USER_LIFE, UserLife, count_think_time, life_of
+from swarmproof.records.tracking.greenlet_state import VisitSlot, greenlet_state
+from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
+from swarmproof.records.tracking.user_life import UserLife, count_think_time, life_of
 
 logger = logging.getLogger(__name__)
-
-#: An attribute of the greenlets of a slot and of its visitor.
-_SLOT: Final = "visit_slot"
 
 
 class VisitOver(StopUser):
@@ -110,7 +103,7 @@ class Slot:
 
     def _start(self, group: Group) -> Any:
         greenlet = User.start(self.placeholder, group)
-        setattr(greenlet, _SLOT, self)
+        greenlet_state(greenlet).slot = self
         greenlet.rawlink(self._disown)
         greenlet.link_exception(locust_exception_handler(self._environment))  # for a constructor's `StopTest`
         return greenlet
@@ -149,11 +142,12 @@ class Slot:
         """Run the next visit, and return the think time after it."""
         gate.begin_task()
         visit = self._visit = _Visit()
-        state, slot_life = vars(getcurrent()), life_of(getcurrent())
+        state = greenlet_state(getcurrent())
+        slot_life = state.life
         if slot_life is not None:
             slot_life.tasks += 1
             recorder.evidence.load.classes[slot_life.class_name].visits += 1
-            state[USER_LIFE] = UserLife(slot_life.class_name, slot_life.task_runs, slot_life.service)
+            state.life = UserLife(slot_life.class_name, slot_life.task_runs, slot_life.service)
         try:
             if (visitor := self._new_visitor()) is None:
                 return 0.0
@@ -172,7 +166,7 @@ class Slot:
                 visit.leftovers.remove(visitor)
             if slot_life is not None:
                 slot_life.service.stop_listening(monotonic_ns())
-            state[USER_LIFE], state[TASK_PART], self.last_visit_ns = slot_life, None, monotonic_ns()
+            state.life, state.task_part, self.last_visit_ns = slot_life, None, monotonic_ns()
             gate.end_task(is_cut_off=self._is_killed and not visit.is_complete)
 
     def _new_visitor(self) -> Any:
@@ -189,13 +183,14 @@ class Slot:
             return None
 
     def _run_visitor(self, visitor: Any) -> None:
-        task = getattr(getcurrent(), TASK_PART).task
-        if task.lateness_ns:  # a busy event loop also delays the first turn of the visitor's greenlet
-            get_hub().loop.run_callback(task.add_delay, monotonic_ns())
+        part = greenlet_state(getcurrent()).task_part
+        if part and part.task.lateness_ns:  # a busy event loop also delays the first turn of the visitor's greenlet
+            get_hub().loop.run_callback(part.task.add_delay, monotonic_ns())
         wrap_on_stop(visitor, self._on_stop)
         visitor.start(self._visitors)
         self.visitor, greenlet = visitor, visitor.greenlet
-        vars(greenlet).update({GATE: self._visit, _SLOT: self})
+        state = greenlet_state(greenlet)
+        state.gate, state.is_enrolled, state.slot = self._visit, True, self
         greenlet.join()
         self._note_stop(visitor, greenlet.exception)  # after an exception in `on_start`, Locust calls no `on_stop`
 
@@ -237,10 +232,9 @@ def is_visitor(user: Any) -> bool:
     return isinstance(vars(user).get("_group"), _Visitors)
 
 
-def slot_of(greenlet: Any) -> Slot | None:
+def slot_of(greenlet: Any) -> VisitSlot | None:
     """Return the slot that this greenlet runs, or whose visitor it runs."""
-    slot: Slot | None = getattr(greenlet, _SLOT, None)
-    return slot
+    return greenlet_state(greenlet).slot
 
 
 @patches.around(Runner, "spawn_users")

@@ -27,6 +27,7 @@ from swarmproof.records.histories.ledgers import OutsideRequests
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery, Kind
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.workloads.ledger.request_paths import shape_of
 
 _REPORT_KEY: Final = "swarmproof_outside"
@@ -72,10 +73,13 @@ class _Request(NamedTuple):
 
 def note_write(ledger: str, ref: str) -> None:
     """Remember the current user's first and latest acknowledged write."""
+    state = greenlet_state(getcurrent())
+    if state.written_refs is None:
+        state.written_refs = {}
     try:
-        getcurrent().written_refs[ledger][1] = ref
-    except (AttributeError, KeyError):
-        vars(getcurrent()).setdefault("written_refs", {})[ledger] = [ref, ref]
+        state.written_refs[ledger][1] = ref
+    except KeyError:
+        state.written_refs[ledger] = [ref, ref]
 
 
 def _digest(text: str) -> int:
@@ -164,7 +168,7 @@ class Untracked:
         if self._seen[kind] >= FIRST_REQUESTS:
             self._omitted[kind.key] += SKIPPED.get(kind.key, 0)
             SKIPPED[kind.key] = 0
-        self._pending.append((call, kind, [*chain(*vars(getcurrent()).get("written_refs", {}).values())]))
+        self._pending.append((call, kind, [*chain(*(greenlet_state(getcurrent()).written_refs or {}).values())]))
         while len(self._pending) > (_BATCH if self._pending[0][0].ended_ns else _MAX_PENDING):
             self._add(*self._pending.popleft())
 

@@ -21,6 +21,7 @@ from swarmproof.load.fleet.observing.other_clients import OthersRequests, record
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from tests.load.fleet.pages import SLOW_S, pages
 from tests.locustfiles.runs import run_locust
 from tests.support.console import assert_exit
@@ -115,7 +116,7 @@ def test_the_time_spent_on_an_event_does_not_move_its_reply(hear):
     before_ns, start_s = time.monotonic_ns(), time.time()
     time.sleep(0.005)
     hear(request_type="GET", name="/a", response_time=2, start_time=start_s, response=response)
-    _, returned_ns = getcurrent().last_success
+    _, returned_ns = greenlet_state(getcurrent()).last_success
     assert before_ns < returned_ns < time.monotonic_ns() - 10_000_000
 
 

@@ -37,6 +37,7 @@ from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_o
 from swarmproof.load.locust_adapter.http_clients import in_flight
 from swarmproof.load.locust_adapter.runtime.optimizations import SWITCH, TESTED
 from swarmproof.records.tracking.call_log import OBSERVERS, CallLog
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 from tests.load.locust_adapter.fast_requests.server import Server
 from tests.load.locust_adapter.fast_requests.traffic import (
     OK,
@@ -138,7 +139,9 @@ def call(server, session, method, path, *, in_block=True, **named):
     server.caller = gevent.spawn(run)
     server.caller.join(timeout=50)
     assert server.caller.dead, f"{method} {path} hangs: {''.join(traceback.format_stack(server.caller.gr_frame))}"
-    attempts = [describe_attempt(attempt) for attempt in getattr(server.caller, "call_log", log).calls + log.calls]
+    attempts = [
+        describe_attempt(attempt) for attempt in (greenlet_state(server.caller).call_log or log).calls + log.calls
+    ]
     on_wire = [(number, brief(data)) for number, data in server.requests]
     return [on_wire, *seen, describe_jar(session.cookies), *attempts, in_flight.waiting_greenlets()]
 
