@@ -20,15 +20,15 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy planted
 
-.PHONY: setup setup-demo demo shop quick test test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
+.PHONY: setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
 .NOTPARALLEL:
 
 help:
 	@echo "make demo           load all protocols, kill the Raft leader twice, and print a verdict"
 	@echo "make shop           run the example shop with a setting that fails, then with its fix"
-	@echo "make quick          run the fast offline tests"
-	@echo "make test           run the main suite (5 minutes); TESTS=tests/judge selects some"
+	@echo "make test           run the main suite (5 minutes), or TESTS=tests/judge; make quick takes 30 s"
+	@echo "make test-changed   run the long tests that cover your changes (up to 15 minutes)"
 	@echo "make lint           check style, types and imports; make format corrects the style"
 	@echo "make docs           build the manual as a site, with search and the API reference"
 	@echo ".ci/run             as root, run what every change must pass"
@@ -77,6 +77,10 @@ quick: setup
 
 test: setup
 	@$(BIN)/python -m pytest $(or $(TESTS),-q -n $(JOBS) --job main --durations=5)
+
+test-changed: JOBS = 2
+test-changed: setup
+	@$(BIN)/python -m tests.support.covering --workers $(JOBS) $(if $(BASE),--base '$(BASE)') $(if $(MINUTES),--minutes $(MINUTES))
 
 test-further: setup
 	@$(BIN)/python -m pytest -q -n $(JOBS) --job further --durations=20

@@ -40,6 +40,8 @@ FOLDER: Final = "build/release-check"
 PASSED_TESTS: Final = "PASSED_TESTS"
 #: The variable that names the folder in which a job notes the functions that each long test executes.
 RECORD_FUNCTIONS: Final = "RECORD_FUNCTIONS"
+#: The check merges those into this file, for `make test-changed`. No result depends on it.
+FUNCTION_RECORD: Final = "tests/support/covering/record.json.xz"
 
 
 class Attempt(TypedDict):
@@ -65,10 +67,12 @@ class Job:
     def __init__(self, root: Path, commit: str, name: str) -> None:
         self.name, self._root, self._commit = name, root, commit
         files = _git(root, "ls-tree", "-r", commit).splitlines()
+        files = [line for line in files if line.partition("\t")[2] != FUNCTION_RECORD]
         if name not in READ_THE_MANUAL:
             files = [line for line in files if not is_manual(line.partition("\t")[2])]
         digest = hashlib.sha256("\n".join(files).encode()).hexdigest()[:12]
         self._folder = root / FOLDER / f"{name}-{digest}"
+        self.recording = root / FOLDER / f"{name}.functions"
 
     def attempts(self) -> list[Attempt]:
         stored = self._folder / "attempts.json"
@@ -95,6 +99,7 @@ class Job:
 
     def _attempt(self, clone: Path, log: Path, interrupted: threading.Event) -> Attempt | None:
         env = os.environ | {PASSED_TESTS: str(self._folder.with_name(f"{self.name}.passed"))}
+        env[RECORD_FUNCTIONS] = str(self.recording)
         began = time.monotonic()
         with log.open("w") as output:
             command = [clone / ".ci" / self.name]
@@ -132,6 +137,12 @@ def _run_stage(root: Path, commit: str, lanes: Sequence[Sequence[Job]]) -> None:
             raise
 
 
+def _renew_record(root: Path, jobs: Sequence[Job]) -> None:
+    folders = [str(job.recording) for job in jobs if job.recording.is_dir()]
+    if folders and subprocess.call([sys.executable, "-m", "tests.support.covering.record", *folders], cwd=root):
+        print(f"{FUNCTION_RECORD} was not renewed", file=sys.stderr)
+
+
 def _print_table(root: Path, jobs: Sequence[Job], wall_s: float) -> None:
     """A job that passed only after failing has a flaky test, so the attempts are shown."""
     print(f"\n{'job':15}{'result':9}{'minutes':>7}{'attempts':>10}  commit    log")
@@ -147,7 +158,7 @@ def _print_table(root: Path, jobs: Sequence[Job], wall_s: float) -> None:
 
 def check(root: Path, selected: Sequence[str], stages: Sequence[Sequence[Lane]] = STAGES) -> int:
     """Run the selected jobs. Returns 0 only if all jobs have passed on this source."""
-    if _git(root, "status", "--porcelain"):
+    if _git(root, "status", "--porcelain", "--", f":!{FUNCTION_RECORD}"):
         print("commit or remove your changes first: the jobs test HEAD", file=sys.stderr)
         return 2
     commit = _git(root, "rev-parse", "HEAD")
@@ -159,6 +170,7 @@ def check(root: Path, selected: Sequence[str], stages: Sequence[Sequence[Lane]] 
             _run_stage(root, commit, [[jobs[name] for name in lane if name in due] for lane in stage])
     except KeyboardInterrupt:
         print("interrupted; the same command continues from here", file=sys.stderr)
+    _renew_record(root, [jobs[name] for name in sorted(due)])
     _print_table(root, list(jobs.values()), time.monotonic() - began)
     return int(not all(job.has_passed() for job in jobs.values()))
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from functools import cache, cached_property
 from pathlib import Path, PurePosixPath
 
-from scripts.release_check import is_manual
+from scripts.release_check import FUNCTION_RECORD, is_manual
 
 _CONFTEST = "tests/conftest.py"
 _TEST_MODULE = re.compile(r"tests/(.*/)?test_\w+\.py")
@@ -51,8 +51,9 @@ def _folder_of(name: str) -> str:
 class Sources:
     """The files that git tracks under `root`, as they are on the disk."""
 
-    def __init__(self, root: Path) -> None:
-        listed = subprocess.check_output(["git", "ls-files", "-z"], cwd=root, text=True).split("\0")
+    def __init__(self, root: Path, with_untracked: bool = False) -> None:
+        command = ["git", "ls-files", "-z", "--cached", *(["--others", "--exclude-standard"] if with_untracked else [])]
+        listed = set(subprocess.check_output(command, cwd=root, text=True).split("\0")) - {FUNCTION_RECORD}
         self._contents = {name: (root / name).read_bytes() for name in listed if (root / name).is_file()}
         self._parts: dict[str, set[str]] = defaultdict(set)
         for name in self._contents:
@@ -65,6 +66,14 @@ class Sources:
             self._by_file_name[PurePosixPath(name).name].add(name)
         self.key_of, self._named_in = cache(self._key_of), cache(self._find_names)
         self._mentions_in = cache(self._find_mentions)
+
+    def modules_using(self, name: str) -> set[str]:
+        """Return the test modules that are seen to use this file of tests/."""
+        return {module for module, used in self._uses.items() if name in used}
+
+    @cached_property
+    def _uses(self) -> dict[str, set[str]]:
+        return {module: self._used_by([module, _CONFTEST]) for module in self._modules}
 
     def _key_of(self, module: str) -> str:
         """Return a digest of all that the tests in this file may depend on."""

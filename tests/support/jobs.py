@@ -32,7 +32,7 @@ def job_of(markers: Collection[str]) -> str:
     return next((marker for marker in MARKERS if marker in markers), MAIN)
 
 
-def _job_of_item(item: pytest.Item) -> str:
+def job_of_item(item: pytest.Item) -> str:
     return job_of({marker.name for marker in item.iter_markers()})
 
 
@@ -47,7 +47,7 @@ def divide_cases(cases: list[pytest.Function]) -> None:
                 case.add_marker(pytest.mark.extended)
     if marker := cases[0].get_closest_marker("sample"):
         # The first case is usually the plainest. Evenly spaced others could all share one parameter of a product.
-        others = [case for case in cases if _job_of_item(case) == MAIN][1:]
+        others = [case for case in cases if job_of_item(case) == MAIN][1:]
         Random(cases[0].originalname).shuffle(others)
         for case in others[marker.args[0] - 1 :]:
             case.add_marker(pytest.mark.further)
@@ -55,7 +55,7 @@ def divide_cases(cases: list[pytest.Function]) -> None:
 
 def check_cases(cases: list[pytest.Function]) -> None:
     """Refuse a test that its job would not find, and one that .ci/run would leave out although a feature names it."""
-    jobs = {case.nodeid: _job_of_item(case) for case in cases}
+    jobs = {case.nodeid: job_of_item(case) for case in cases}
     for job in FILE_PATTERNS.keys() & jobs.values():
         if not re.search(FILE_PATTERNS[job], cases[0].path.read_text()):
             raise pytest.Collector.CollectError(f"the job {job} only finds files that contain `mark.{job}`")
@@ -67,6 +67,6 @@ def check_cases(cases: list[pytest.Function]) -> None:
 
 def select(config: pytest.Config, items: list[pytest.Item]) -> None:
     wanted = config.getoption("job") or JOBS
-    is_wanted = [_job_of_item(item) in wanted for item in items]
+    is_wanted = [job_of_item(item) in wanted for item in items]
     config.hook.pytest_deselected(items=[item for item, keep in zip(items, is_wanted, strict=True) if not keep])
     items[:] = [item for item, keep in zip(items, is_wanted, strict=True) if keep]

@@ -21,6 +21,7 @@ import pytest
 from scripts.release_check import RECORD_FUNCTIONS
 from tests.support import jobs
 from tests.support.covering.instrumenting import Instrumented
+from tests.support.covering.record import Result
 from tests.support.cpu_times import used_cpu_s
 
 _PRESSURE = Path("/proc/pressure/cpu")
@@ -113,9 +114,8 @@ class Recorder:
 
     def _write(self, item: pytest.Function) -> None:
         usages = [self._switch_to(_Usage()), *filter(None, map(self._fixtures.get, item.fixturenames))]
-        result = {
+        result: Result = {
             "test": item.nodeid,
-            "job": jobs.job_of({marker.name for marker in item.iter_markers()}),
             "outcome": self._outcome,
             "seconds": sum(usage.seconds for usage in usages),
             "functions": sorted(set().union(*(usage.functions for usage in usages))),
