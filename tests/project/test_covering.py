@@ -102,6 +102,10 @@ def recording(folder: Path, *results: Result) -> Path:
     return folder
 
 
+def no_users(_file: str) -> set[str]:
+    return set()
+
+
 def short(names) -> set[str]:
     return {name.rpartition(":")[2] for name in names}
 
@@ -115,8 +119,8 @@ def short(names) -> set[str]:
         (CART, "import math", "", [(Kind.MODULE_LEVEL, "math", {"unused"})]),
         (CART, "import math\nRATE = 2", "RATE = 2\nimport math", [(Kind.MODULE_LEVEL, "<module>", {"<module>"})]),
         (CART, "class Cart", "class Cart(dict)", [(Kind.MODULE_LEVEL, "Cart", {"Cart.total"})]),
-        (CART, "def unused", "def new", [(Kind.FUNCTION, "new", {"new"}), (Kind.DELETED, "unused", {"unused"})]),
-        ("users/untracked.py", "", "def new(): pass", [(Kind.FUNCTION, "new", {"new"})]),
+        (CART, "def unused", "def new", [(Kind.NEW, "new", {"new"}), (Kind.DELETED, "unused", {"unused"})]),
+        ("users/untracked.py", "", "def new(): pass", [(Kind.NEW, "new", {"new"})]),
         ("users/page.js", "", "1", [(Kind.OTHER, "users/page.js", set())]),
         (TESTS, '"ab"', '"abc"', [(Kind.TEST, "test_price", set())]),
         (TESTS, "return cart.price()", "return 4", [(Kind.SUPPORT, TESTS, set())]),
@@ -126,6 +130,19 @@ def test_an_edit_is_mapped_to_functions(root, file, old, new, expected):
     (root / file).write_text(FILES.get(file, "").replace(old, new))
     changes = find_changes(root, "HEAD", Product(root))
     assert [(change.kind, *short([change.name]), short(change.functions)) for change in changes] == expected
+
+
+def test_a_moved_function_is_one_change(root):
+    (root / CART).write_text(FILES[CART].replace("def unused():\n    return math.pi", ""))
+    (root / "users/new.py").write_text("import math\ndef unused():\n    return math.pi")
+    assert [change.name for change in find_changes(root, "HEAD", Product(root))] == ["users/new.py:unused"]
+
+
+def test_without_a_record_the_tests_of_the_module_precede_those_of_its_folder(root):
+    (root / "tests/test_far.py").write_text("from swarmproof.users.shop.cart import price")
+    tests = [f"{TESTS}::a", "tests/test_far.py::a", "tests/users/shop/test_a.py::a", "tests/users/test_other.py::a"]
+    candidates = candidates_for(PRICE, Record(), set(tests), Sources(root, with_untracked=True).modules_using)
+    assert list(Selection(Record(), set(tests), 100).choose([candidates])) == tests[:3]
 
 
 def test_callers_are_found_only_where_the_module_is_imported(root):
@@ -179,7 +196,7 @@ def test_each_change_gets_a_test_before_any_gets_a_second(budget_s, expected):
     record.add([result("caller", "price", "Cart.total", seconds=20), result("rare", "unused", seconds=9)])
     tests = {*record.seconds, f"{TESTS}::new", "tests/judge/test_far.py::new"}
     other = Change(Kind.FUNCTION, "servers/other.py:unused", frozenset([f"{CART}:unused"]))
-    changes = [candidates_for(change, record, tests, set) for change in (PRICE, other)]
+    changes = [candidates_for(change, record, tests, no_users) for change in (PRICE, other)]
     assert list(Selection(record, tests, budget_s).choose(changes)) == expected
 
 
@@ -197,7 +214,7 @@ def test_each_change_gets_a_test_before_any_gets_a_second(budget_s, expected):
 def test_only_what_was_executed_just_now_passes(tmp_path, results, pytest_code, expected):
     record = Record()
     record.add([result("a", "price")])
-    changes = [candidates_for(PRICE, record, {"a", "b"}, set)]
+    changes = [candidates_for(PRICE, record, {"a", "b"}, no_users)]
     assert conclude(changes, ["a", "b"], recording(tmp_path / "now", *results), pytest_code) == expected
 
 

@@ -68,7 +68,10 @@ class Sources:
         self._mentions_in = cache(self._find_mentions)
 
     def modules_using(self, name: str) -> set[str]:
-        """Return the test modules that are seen to use this file of tests/."""
+        """Return the test modules that use this file of tests/, or that import this module of the product."""
+        if not name.startswith("tests/"):
+            dotted = f"{name.removesuffix('.py').replace('/', '.')} import ".encode()
+            return {module for module in self._modules if dotted in self._contents[module]}
         return {module for module, used in self._uses.items() if name in used}
 
     @cached_property

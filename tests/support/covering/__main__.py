@@ -80,7 +80,7 @@ def check(root: Path, base: str, minutes: float, workers: int, only_list: bool) 
     deadline_s = time.monotonic() + minutes * 60
     commit = git(root, "merge-base", base, "HEAD").strip()
     product = Product(root)
-    if not (found := list(find_changes(root, commit, product))):
+    if not (found := find_changes(root, commit, product)):
         print(f"no test was run: no code has changed since {base}; BASE names another commit")
         return INCOMPLETE
     shutil.rmtree(folder := root / FOLDER, ignore_errors=True)

@@ -14,7 +14,8 @@ from tests.support.covering.functions import MODULE, PRODUCT, Definition, defini
 
 class Kind(Enum):
     FUNCTION = "function"
-    DELETED = "deleted function"
+    NEW = "new or moved function"
+    DELETED = "deleted"
     MODULE_LEVEL = "outside functions"
     TEST = "test"
     SUPPORT = "test support"
@@ -84,6 +85,9 @@ class _Version:
             self.functions[name] = self.functions.get(name, "") + ast.dump(node)
         self.statements = list(_statements(tree.body))
 
+    def functions_changed_since(self, old: "_Version") -> set[str]:
+        return {name for name, _ in old.functions.items() ^ self.functions.items()}
+
     def names_changed_since(self, old: "_Version") -> set[str]:
         before, after = ([(name, ast.dump(node)) for name, node in version.statements] for version in (old, self))
         is_reordered = [part for part in before if part in after] != [part for part in after if part in before]
@@ -136,22 +140,27 @@ class Product:
 
 
 def _in_product(product: Product, path: str, old: _Version, new: _Version) -> Iterator[Change]:
-    for name in sorted(old.functions | new.functions):
-        if old.functions.get(name) != new.functions.get(name):
-            kind = Kind.FUNCTION if name in new.functions else Kind.DELETED
-            yield Change(kind, f"{path}:{name}", frozenset([f"{path}:{name}"]), product.users_of(path, name))
+    changed = {f"{path}:{name}": name for name in sorted(new.functions_changed_since(old))}
+    for function, name in changed.items():
+        kind = Kind.DELETED if name not in new.functions else Kind.FUNCTION if name in old.functions else Kind.NEW
+        yield Change(kind, function, frozenset([function]), product.users_of(path, name))
+    module = frozenset([f"{path}:{MODULE}"])
+    if not module <= product.functions:
+        yield Change(Kind.DELETED, path, module)
+        return
     imported = {name for name, node in old.statements + new.statements if isinstance(node, ast.Constant)}
     for name in sorted(new.names_changed_since(old)):
         users = frozenset().union(*(product.importing_users_of(path, used) for used in new.derived_from(name)))
         if name in imported:  # other modules import it themselves, unless this one only passes it on
             users = frozenset(user for user in users if file_of(user) == path) or users
-        module = frozenset([f"{path}:{MODULE}"])
-        kind = Kind.MODULE_LEVEL if module <= product.functions else Kind.DELETED
-        yield Change(kind, f"{path}:{name}", users or module, users)
+        users = users or product.users_of(path, name)
+        is_listed_already = bool(users) and users <= changed.keys()
+        if not is_listed_already:
+            yield Change(Kind.MODULE_LEVEL, f"{path}:{name}", users or module, users)
 
 
 def _in_tests(path: str, old: _Version, new: _Version) -> Iterator[Change]:
-    changed = {name for name in old.functions | new.functions if old.functions.get(name) != new.functions.get(name)}
+    changed = new.functions_changed_since(old)
     tests = {name for name in changed if "/test_" in path and name.rpartition(".")[2].startswith("test_")}
     for name in sorted(tests & new.functions.keys()):
         yield Change(Kind.TEST, f"{path}::{name.replace('.', '::')}")
@@ -159,7 +168,7 @@ def _in_tests(path: str, old: _Version, new: _Version) -> Iterator[Change]:
         yield Change(Kind.SUPPORT, path)
 
 
-def find_changes(root: Path, base: str, product: Product) -> Iterator[Change]:
+def _in_all_files(root: Path, base: str, product: Product) -> Iterator[Change]:
     in_base = set(git(root, "ls-tree", "-r", "--name-only", "-z", base).split("\0"))
     for path in changed_files(root, base):
         if is_manual(path) or path == FUNCTION_RECORD:
@@ -174,3 +183,12 @@ def find_changes(root: Path, base: str, product: Product) -> Iterator[Change]:
             yield Change(Kind.OTHER, path, users=product.in_modules_naming(Path(path).name))
         else:
             yield Change(Kind.OTHER, path)
+
+
+def find_changes(root: Path, base: str, product: Product) -> list[Change]:
+    """A function that has moved to another module is listed only at its new place."""
+    changes = list(_in_all_files(root, base, product))
+    present = {change.name.partition(":")[2] for change in changes if change.kind is Kind.NEW}
+    return [
+        change for change in changes if not (change.kind is Kind.DELETED and change.name.partition(":")[2] in present)
+    ]

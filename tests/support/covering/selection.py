@@ -25,8 +25,8 @@ class Candidates:
     covering: set[str]
     #: For each function that uses what has changed, the tests that have executed both.
     by_user: list[set[str]]
-    #: Tests in the mirrored folder, about which the record says nothing.
-    nearby: set[str]
+    #: Where the record says nothing: the tests that import the module or have its name, and the mirrored folder.
+    nearby: list[set[str]]
 
 
 def _in_mirrored_folder(path: str, tests: Collection[str]) -> set[str]:
@@ -37,17 +37,22 @@ def _in_mirrored_folder(path: str, tests: Collection[str]) -> set[str]:
 
 
 def candidates_for(change: Change, record: Record, tests: set[str], users_of: Callable[[str], set[str]]) -> Candidates:
-    """`tests` are all long tests, and `users_of` returns the test modules that use a file of tests/."""
+    """`tests` are all long tests, and `users_of` returns the test modules that use a file."""
     if change.kind is Kind.TEST:
-        return Candidates(change, {test for test in tests if test.partition("[")[0] == change.name}, [], set())
+        return Candidates(change, {test for test in tests if test.partition("[")[0] == change.name}, [], [])
     if change.kind is Kind.SUPPORT:
         modules = users_of(change.path)
-        return Candidates(change, {test for test in tests if file_of(test) in modules}, [], set())
+        return Candidates(change, {test for test in tests if file_of(test) in modules}, [], [])
     covering = record.tests_of(change.functions) & tests
     # A new function has no record, but its callers may have one.
     by_user = [record.tests_of([user]) & (covering or tests) for user in sorted(change.users)]
-    nearby = _in_mirrored_folder(change.path, tests)
-    return Candidates(change, covering, by_user, nearby - record.seconds.keys() if covering else nearby)
+    mirrored, importers = _in_mirrored_folder(change.path, tests), users_of(change.path)
+    names = {f"test_{part}.py" for part in change.path.removesuffix(".py").split("/")[-2:]}
+    named = {test for test in mirrored if file_of(test).rpartition("/")[2] in names}
+    nearby = [named | {test for test in tests if file_of(test) in importers}, mirrored]
+    if covering:  # otherwise the code may be new, or run where no probe is
+        nearby = [group - record.seconds.keys() for group in nearby]
+    return Candidates(change, covering, by_user, nearby)
 
 
 class Selection:
@@ -68,7 +73,7 @@ class Selection:
     def _turns(self, candidates: Candidates) -> Iterator[bool]:
         """Add at most one test in each step."""
         change, covering = candidates.change, candidates.covering
-        likely = covering or set().union(*candidates.by_user) or candidates.nearby
+        likely = covering or set().union(*candidates.by_user) or next(filter(None, candidates.nearby), set())
         for count in range(len(covering) if change.kind is Kind.TEST else TESTS_PER_CHANGE):
             yield self._add(likely, count + 1, change)
         added = 0
@@ -77,8 +82,9 @@ class Selection:
             if added < MAX_TESTS_FOR_USERS and self._add(tests, 1, change):
                 added += 1
                 yield True
-        for count in range(TESTS_PER_CHANGE):
-            yield self._add(candidates.nearby, count + 1, change)
+        for place, tests in enumerate(candidates.nearby, start=1):
+            for count in range(place * TESTS_PER_CHANGE):  # the folder includes most of the group before it
+                yield self._add(tests, count + 1, change)
 
     def _cost_s(self, test: str) -> int:
         return max(1, self._record.seconds.get(test, UNRECORDED_S))
