@@ -47,7 +47,7 @@ class InternalErrors:
     def add(self, error: BaseException) -> None:
         """Record an exception, unless this test has had one from the same line. Never raises."""
         vars(error)[_IS_INTERNAL] = True
-        line = _line_of(error)
+        line = line_of(error)
         if line in self._lines or len(self._lines) >= _MAX_LINES:
             return
         self._lines.add(line)
@@ -105,7 +105,7 @@ def bookkeeping(function: Callable[_Parameters, _Result]) -> Callable[_Parameter
     return call
 
 
-def _line_of(error: BaseException) -> str:
+def line_of(error: BaseException) -> str:
     """Return the file name and line number at the end of the traceback, for the message."""
     if not (steps := list(traceback.walk_tb(error.__traceback__))):
         return ":0"

@@ -5,6 +5,7 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from swarmproof.load.recording.failures import CheckFailed, RequestFailure
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import expect as expectations
@@ -40,9 +41,14 @@ def judge(recording: HttpRecording, name: str, response: Any, trip: Trip, expect
             return _violation(recording, name, trip, answer, wrong)
         if wrong is None and has_status:
             return None
-    return BadStatus(trip.template.url, head.status, response) if head.status >= 400 else None
+    try:
+        return BadStatus(trip.template.url, head.status, response) if head.status >= 400 else None
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
+@bookkeeping
 def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: Answer) -> CheckFailed | None:
     head, template = answer.head, trip.last[0]
     sent = template.fields.own_ids
@@ -75,6 +81,7 @@ def _judge_id(recording: HttpRecording, name: str, trip: Trip, answer: Answer) -
     return None
 
 
+@bookkeeping
 def _violation(recording: HttpRecording, name: str, trip: Trip, answer: Answer, wrong: Wrong) -> CheckFailed:
     recording.violation(
         wrong.kind,

@@ -9,11 +9,13 @@ from swarmproof.load.calls.hooks import defines
 from swarmproof.load.connections.session import Session
 from swarmproof.load.recording.failures import ConnectionLost, ServerRefused
 from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.connection_account import OTHER_REASONS, ConnectionAccount, DropCause
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.user_life import life_of
 
 
+@bookkeeping
 def count_connection(user: Any, session: Session) -> None:
     """Count a connection that is ready for the user's tasks, and later its end. Lanes may report the same one."""
     if session.on_end is None and (class_name := _class_in_load(user)):
@@ -27,10 +29,15 @@ def count_connection(user: Any, session: Session) -> None:
 
 def note_expected_pushes(user: Any) -> None:
     """Note that the script waits for pushes, or has subscribed to some."""
-    if class_name := _class_in_load(user):
-        _account(class_name).expects_pushes = True
+    try:
+        if class_name := _class_in_load(user):
+            _account(class_name).expects_pushes = True
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
+@bookkeeping
 def _count_end(class_name: str, session: Session) -> None:
     account, second, failure = _account(class_name), monotonic_ns() // NS_PER_S, session.ended_by
     if session.is_leaving:

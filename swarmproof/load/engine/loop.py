@@ -218,8 +218,8 @@ class Engine:
             try:
                 self._turn(started_ns)
             except Exception:
-                # A defect of ours or of a listener: told, and the other connections go on.
-                get_hub().print_exception(self, *sys.exc_info())
+                # It counts like an exception that ends a greenlet, but the other connections go on.
+                get_hub().handle_error(self, *sys.exc_info())
             spent_ns = monotonic_ns() - started_ns
             self.longest_turn_ns = max(self.longest_turn_ns, spent_ns)
             self._full_turn_in = self._round() if spent_ns >= TURN_NS else None

@@ -270,7 +270,11 @@ class Recording:
     @property
     def statistics(self) -> Statistics:
         """Where this environment's requests are counted in batches."""
-        return statistics_of(self._environment)
+        try:
+            return statistics_of(self._environment)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     @bookkeeping
     def tally(self, name: str, length: int) -> Tally:

@@ -10,6 +10,7 @@ from typing import Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.examples.folding import CODE_LABEL
+from swarmproof.records.internal_errors import internal_errors
 
 MAX_CHARS: Final = 120
 # Different texts of one process; a server that puts a name into each would fill the memory of Locust's master.
@@ -45,13 +46,17 @@ def servers_words(text: str, otherwise: str = SERVER_ERROR) -> str:
     >>> servers_words("etcdserver: request timed out,\\n waited 7001 ms")
     'etcdserver: request timed out, waited N ms'
     """
-    line = without_numbers(" ".join(redact(text).split()))
-    line = "".join(character if character.isprintable() else "?" for character in line)
-    if len(line) > MAX_CHARS:
-        code = _CODE.search(line)  # some libraries put it at the end of a long text
-        ending = f"... code {code[1]}" if code and code.end() > MAX_CHARS - 3 else "..."
-        line = line[: MAX_CHARS - len(ending)] + ending
-    if not line or (line not in _known and len(_known) >= MAX_TEXTS):
-        return otherwise
-    _known.add(line)
-    return line
+    try:
+        line = without_numbers(" ".join(redact(text).split()))
+        line = "".join(character if character.isprintable() else "?" for character in line)
+        if len(line) > MAX_CHARS:
+            code = _CODE.search(line)  # some libraries put it at the end of a long text
+            ending = f"... code {code[1]}" if code and code.end() > MAX_CHARS - 3 else "..."
+            line = line[: MAX_CHARS - len(ending)] + ending
+        if not line or (line not in _known and len(_known) >= MAX_TEXTS):
+            return otherwise
+        _known.add(line)
+        return line
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise

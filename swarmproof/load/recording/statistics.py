@@ -32,6 +32,7 @@ from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.statistics import log_batch
 from swarmproof.load.timing.due_timer import somebody_is_awaited
 from swarmproof.load.timing.loop_watchers import before_poll
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.measurements.histogram import count_distinct
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.recorder import recorder
@@ -279,6 +280,7 @@ class Statistics:
             )
         return tally
 
+    @bookkeeping
     def flush(self) -> None:
         """Hand on all that was added."""
         for _ in self.parts():

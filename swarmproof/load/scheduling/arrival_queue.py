@@ -8,7 +8,7 @@ One timer is set for the next arrival. When it fires, everything that is due is 
 loop.
 """
 
-import logging
+import sys
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from functools import partial
@@ -21,8 +21,6 @@ from gevent import get_hub, getcurrent
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.timing.arrivals import Arrivals, Share
 from swarmproof.load.timing.due_timer import DueTimer
-
-logger = logging.getLogger(__name__)
 
 #: Handed out in one turn of the event loop: some milliseconds of sending, after which replies are read again.
 MAX_PER_TURN: Final = 256
@@ -137,8 +135,8 @@ class ArrivalQueue:
             turn, _ = line.popitem(last=False)
             try:
                 turn.go(due_ns)
-            except Exception:
-                logger.exception("an arrival could not be issued")
+            except Exception:  # it counts like an exception that ends a greenlet, but the other arrivals go on
+                get_hub().handle_error(self, *sys.exc_info())
         self._arm()
 
 

@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram
 from swarmproof.records.service.task_times import TaskEnd
 
@@ -43,28 +44,40 @@ class TaskRuns:
 
     def __init__(self) -> None:
         #: Their difference is the completed runs that are in no second yet.
-        self.untimed = self._granted = 0
-        #: The runs since the latest report, those of them that a timed one represents, and those of that report.
-        self._count = self._weighed = self._count_before = 0
-        self._seconds: dict[int, TaskSecond] = {}
+        try:
+            self.untimed = self._granted = 0
+            #: The runs since the latest report, those of them that a timed one represents, and those of that report.
+            self._count = self._weighed = self._count_before = 0
+            self._seconds: dict[int, TaskSecond] = {}
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def begin(self) -> int:
         """Count a run that is to be timed, and return the number of runs that its duration represents."""
-        self._collect()
-        self._count += 1
-        weight, self._weighed = self._count - self._weighed, self._count
-        self.untimed = self._granted = max(self._count, self._count_before) // _TIMED_RUNS
-        return weight
+        try:
+            self._collect()
+            self._count += 1
+            weight, self._weighed = self._count - self._weighed, self._count
+            self.untimed = self._granted = max(self._count, self._count_before) // _TIMED_RUNS
+            return weight
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def end(self, end: TaskEnd, began_ns: int = 0, weight: int = 0) -> None:
         """`weight` is the result of `begin`, if that was called."""
-        now_ns = monotonic_ns()
-        second = self._second_at(now_ns)
-        second.ends[end] += 1
-        if not weight:
-            self._count, self.untimed, self._granted = self._count + 1, self.untimed - 1, self._granted - 1
-        elif end <= TaskEnd.FAILED:
-            second.durations_us[(now_ns - began_ns) // 1000] += weight
+        try:
+            now_ns = monotonic_ns()
+            second = self._second_at(now_ns)
+            second.ends[end] += 1
+            if not weight:
+                self._count, self.untimed, self._granted = self._count + 1, self.untimed - 1, self._granted - 1
+            elif end <= TaskEnd.FAILED:
+                second.durations_us[(now_ns - began_ns) // 1000] += weight
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def take(self) -> tuple[int, dict[int, TaskSecond]]:
         """Return the number of runs since the last call, and their ends by second."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.service.class_service import ClassService
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.rhythm import HISTORY, LONG_NS, Rhythm, Stream, overdue_after_ns
@@ -209,15 +210,23 @@ class UserService:
                 self._end((_FAILURE, route), at_ns)
 
     def note_activity(self, at_ns: int) -> None:
-        if not self._closed_ns:
-            self._wake(at_ns)
-            self.tried_ns = max(at_ns, self.tried_ns)
+        try:
+            if not self._closed_ns:
+                self._wake(at_ns)
+                self.tried_ns = max(at_ns, self.tried_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def note_empty_task(self, at_ns: int) -> None:
-        if not self.empty_tasks:
-            self._idle_since_ns = self.active_ns or at_ns
-            self.forget_working()
-        self.empty_tasks += 1
+        try:
+            if not self.empty_tasks:
+                self._idle_since_ns = self.active_ns or at_ns
+                self.forget_working()
+            self.empty_tasks += 1
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _wake(self, at_ns: int) -> None:
         shared = self._shared
@@ -357,17 +366,25 @@ class UserService:
 
     def listen(self, at_ns: int, topic: str | None = None) -> None:
         """The script waits for the pushes of this topic, or for any."""
-        self.note_activity(at_ns)
-        for rhythm in self._rhythms.values():
-            if rhythm.topic is not Stream and (topic is None or rhythm.topic in (None, topic)):
-                rhythm.resume(at_ns)
+        try:
+            self.note_activity(at_ns)
+            for rhythm in self._rhythms.values():
+                if rhythm.topic is not Stream and (topic is None or rhythm.topic in (None, topic)):
+                    rhythm.resume(at_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def stop_listening(self, at_ns: int, names: Collection[str] | None = None, topic: str | None = None) -> None:
         """The script expects no more pushes of these names, or of any, until it listens to `topic` again."""
-        routes = None if names is None else set(map(route_of, names))
-        for route, rhythm in self._rhythms.items():
-            if rhythm.topic is not Stream and (routes is None or route in routes) and not self._closed_ns:
-                rhythm.pause(at_ns, topic)
+        try:
+            routes = None if names is None else set(map(route_of, names))
+            for route, rhythm in self._rhythms.items():
+                if rhythm.topic is not Stream and (routes is None or route in routes) and not self._closed_ns:
+                    rhythm.pause(at_ns, topic)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def read_stream(self, name: str, stream: Stream, at_ns: int) -> None:
         if not self._closed_ns:
@@ -514,12 +531,16 @@ class UserService:
 
     def close(self, at_ns: int) -> None:
         """The user begins to stop. What `on_stop` sends does not show whether it was served."""
-        if not self._closed_ns:
-            self._closed_ns, self._was_asleep, self.is_asleep = at_ns, self.is_asleep(), bool
-            self.forget_working()
-            self._note_final_silence()
-            if self._rhythms or self._reconnected:
-                self._note_final_waits(at_ns)
+        try:
+            if not self._closed_ns:
+                self._closed_ns, self._was_asleep, self.is_asleep = at_ns, self.is_asleep(), bool
+                self.forget_working()
+                self._note_final_silence()
+                if self._rhythms or self._reconnected:
+                    self._note_final_waits(at_ns)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def _note_final_waits(self, at_ns: int) -> None:
         """Record what it had not got yet: its next regular pushes, or anything on its new connection."""

@@ -66,10 +66,14 @@ def request_key(method: str, name: object) -> str:
 
 def skips(key: str) -> bool:
     """Count a request and return True, if its client need not report it."""
-    if key in SKIPPED and SKIPPED[key] < MAX_SKIPPED and not WATCHED and getcurrent() not in OBSERVERS:
-        SKIPPED[key] += 1
-        return True
-    return False
+    try:
+        if key in SKIPPED and SKIPPED[key] < MAX_SKIPPED and not WATCHED and getcurrent() not in OBSERVERS:
+            SKIPPED[key] += 1
+            return True
+        return False
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def split_url(url: str) -> tuple[str, ...]:
@@ -256,13 +260,17 @@ class CallLog:
 
 def current_log() -> CallLog | None:
     """Return the log of the current greenlet, if anybody wants its attempts."""
-    greenlet = getcurrent()
-    log: CallLog | None = OBSERVERS.get(greenlet)
-    if log is None and LISTENERS and not (state := greenlet_state(greenlet)).is_unobserved:
-        log = state.call_log
-        if log is None:
-            log = state.call_log = CallLog()
-    return log
+    try:
+        greenlet = getcurrent()
+        log: CallLog | None = OBSERVERS.get(greenlet)
+        if log is None and LISTENERS and not (state := greenlet_state(greenlet)).is_unobserved:
+            log = state.call_log
+            if log is None:
+                log = state.call_log = CallLog()
+        return log
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def log_for(method: object) -> CallLog | None:
@@ -273,9 +281,13 @@ def log_for(method: object) -> CallLog | None:
 @contextlib.contextmanager
 def unobserved() -> Iterator[None]:
     """Hide what the current greenlet does meanwhile, such as a reconnect, from its blocks and from the listeners."""
-    state = greenlet_state(getcurrent())
-    of_block, was_unobserved = OBSERVERS.pop(getcurrent(), None), state.is_unobserved
-    state.is_unobserved = True
+    try:
+        state = greenlet_state(getcurrent())
+        of_block, was_unobserved = OBSERVERS.pop(getcurrent(), None), state.is_unobserved
+        state.is_unobserved = True
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
     try:
         yield
     finally:

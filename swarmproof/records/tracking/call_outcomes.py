@@ -13,6 +13,7 @@ from enum import Enum, auto
 from typing import Any, Final
 from urllib.parse import unquote, urljoin, urlsplit
 
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking import graphql
 
 #: The methods that HTTP and SQL define as changing nothing.
@@ -168,7 +169,11 @@ def http_writes(method: str, body: bytes) -> bool:
 def peer_of(sock: Any) -> tuple[str, int] | None:
     """Return the address that a socket is connected to."""
     try:
-        peer = sock.getpeername()
-    except (OSError, AttributeError):  # it is closed, or no socket
-        return None
-    return peer[:2] if isinstance(peer, tuple) else None
+        try:
+            peer = sock.getpeername()
+        except (OSError, AttributeError):  # it is closed, or no socket
+            return None
+        return peer[:2] if isinstance(peer, tuple) else None
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise

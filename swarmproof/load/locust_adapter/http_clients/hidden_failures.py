@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
 from swarmproof.records.tracking.user_life import count_late_failure, life_of
@@ -38,6 +39,7 @@ def was_closed_while_idle(sock: Any, idle_ns: int, *, is_reset: bool) -> bool:
     return idle_ns >= _IDLE_FROM_NS
 
 
+@bookkeeping
 def observe_resend(operation: str, why: str) -> None:
     """Report that a client repeats a request by itself, so that the failed attempt is in no statistics."""
     recorder.evidence.observe(RESENT_REQUEST, operation, f"{operation} was sent again after {why}")
@@ -56,6 +58,7 @@ def observe_unfinished_body(operation: str, waited_ns: int) -> None:
         recorder.evidence.observe(UNFINISHED_BODY, operation, text)
 
 
+@bookkeeping
 def fail_afterwards(
     stats: Any, method: str, name: str, return_ns: int, error: Exception, *, class_name: str = ""
 ) -> None:

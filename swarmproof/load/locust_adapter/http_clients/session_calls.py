@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.caught_responses import script_result
 from swarmproof.load.locust_adapter.patches import Function
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.call_log import CallLog, current_log, log_for
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decision
 from swarmproof.records.tracking.graphql import is_graphql
@@ -72,13 +73,19 @@ def note_decision(response: Any, *, has_raised: bool) -> CallOutcome:
 
     Returns that attempt, for `note_report`.
     """
-    calls: list[CallOutcome] = response.wire_attempts
-    del response.wire_attempts
-    result = script_result(response)
-    if result is not None or has_raised:
-        for call in calls:
-            call.decision = Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
-    return calls[0]
+    try:
+        calls: list[CallOutcome] = response.wire_attempts
+        del response.wire_attempts
+        result = script_result(response)
+        if result is not None or has_raised:
+            for call in calls:
+                call.decision = (
+                    Decision.FAILED if result is None else Decision.ACCEPTED if result else Decision.REJECTED
+                )
+        return calls[0]
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def leave_observed(leave: Function, response: Any, raised: tuple[Any, Any, Any], failure: Callable[[], object]) -> Any:
