@@ -129,7 +129,7 @@ def plan(
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
     from swarmproof.commands.new.kubernetes import plan as kubernetes
-    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, warning_for, write_plan
+    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, write_plan
 
     options = kubernetes.Options(manifests or (), values or (), context or "", enable_helm)
     if draft := kubernetes.draft(locustfile, options, output, has_server=bool(command or host)):
@@ -137,12 +137,12 @@ def plan(
         if not context:
             typer.echo(f"first: fill in `context` in {output}")
     elif not _write_compose_plan(locustfile, command, host, output):
-        write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
+        warning = write_plan(locustfile or Path(USUAL_LOCUSTFILE), command, host, output)
         if command is None:
             typer.echo(f"{output}: the lines that start and kill your server are commented out; fill in its command")
         else:
             typer.echo(f"{output}: starts your server, kills it under load, and checks the result")
-        if warning := warning_for(locustfile or Path(USUAL_LOCUSTFILE), command, host):
+        if warning:
             typer.echo(f"warning: {warning}", err=True)
     typer.echo(f"now: swarmproof try {system.quote(str(output))}")
     typer.echo(f"then: swarmproof run {system.quote(str(output))}")

@@ -5,7 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from swarmproof.commands.new.run_time import nodes_of
+from swarmproof.commands.new.run_time import is_call_of, nodes_of
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.records.loads.fault_delays import last_to_start
 from swarmproof.records.loads.load import LoadError
@@ -32,7 +32,7 @@ def fault_time(locustfile: Path) -> FaultTime:
     profile = _profile_in(nodes)
     late = last_to_start(profile)
     at_s = late.start_s + _WRITING_S
-    if at_s <= _USUAL_S or not any(_is_call_of(node, "Ledger", "Resource") for node in nodes):
+    if at_s <= _USUAL_S or not any(is_call_of(node, "Ledger", "Resource") for node in nodes):
         return FaultTime()
     if profile.length_s is None or at_s + _DOWN_S + RECOVERY_BOUND_S <= profile.length_s:
         return FaultTime(f'at = "{at_s:g}s"  # after {late.name} has started, so that its writes are at risk')
@@ -53,7 +53,7 @@ def _profile_in(nodes: list[ast.AST]) -> LoadProfile:
     }
     classes = []
     for user in (node for node in nodes if isinstance(node, ast.ClassDef)):
-        loads = [node for node in ast.walk(user) if isinstance(node, ast.Call) and _is_call_of(node, "Load")]
+        loads = [node for node in ast.walk(user) if is_call_of(node, "Load")]
         if loads or any(_is_task(node) for node in user.body):
             classes.append(DeclaredClass(name=user.name, load=_arguments(loads[0], constants) if loads else {}))
     try:
@@ -69,10 +69,6 @@ def _arguments(call: ast.Call, constants: dict[str, ast.expr]) -> dict[str, Any]
         with suppress(ValueError, TypeError):
             arguments[str(keyword.arg)] = ast.literal_eval(constants.get(ast.unparse(keyword.value), keyword.value))
     return arguments
-
-
-def _is_call_of(node: ast.AST, *names: str) -> bool:
-    return isinstance(node, ast.Call) and ast.unparse(node.func).removeprefix("swarmproof.") in names
 
 
 def _is_task(node: ast.stmt) -> bool:

@@ -88,15 +88,16 @@ class _Server(NamedTuple):
         return "; ".join(warnings) or None
 
 
-def write_plan(locustfile: Path, command: str | None, host: str | None, output: Path) -> None:
-    """Errors: NewFilesError, and then nothing was written."""
-    write_new(output, plan_text(locustfile, command, host, output.parent))
+class _Draft(NamedTuple):
+    text: str
+    warning: str
 
 
-def warning_for(locustfile: Path, command: str | None, host: str | None) -> str | None:
-    """What the user must check in the plan. Errors: NewFilesError."""
-    server = _find_server(locustfile, command, host)
-    return "; ".join(filter(None, (server.warning, fault_time(locustfile).warning))) or None if command else None
+def write_plan(locustfile: Path, command: str | None, host: str | None, output: Path) -> str:
+    """Return what the user must check in the plan, or "". Errors: NewFilesError, and then nothing was written."""
+    draft = _draft(locustfile, command, host, output.parent)
+    write_new(output, draft.text)
+    return draft.warning
 
 
 def write_new(output: Path, text: str) -> None:
@@ -112,6 +113,10 @@ def write_new(output: Path, text: str) -> None:
 
 def plan_text(locustfile: Path, command: str | None, host: str | None, folder: Path) -> str:
     """Without a command, its server and the kill are comments. Errors: NewFilesError."""
+    return _draft(locustfile, command, host, folder).text
+
+
+def _draft(locustfile: Path, command: str | None, host: str | None, folder: Path) -> _Draft:
     if locustfile.suffix != LOCUSTFILE_SUFFIX:
         raise NewFilesError(f"{locustfile} is not a locustfile: its name must end with {LOCUSTFILE_SUFFIX}")
     server = _find_server(locustfile, command, host)
@@ -123,8 +128,9 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         given_port="" if server.port and "{port}" in (command or "") else "# ",
         port_note=f"# Check: {server.warning}.\n" if command and server.warning else "",
     )
-    fault = _FAULT.format(at=fault_time(locustfile).line)
-    return _PLAN.format(
+    at = fault_time(locustfile)
+    fault = _FAULT.format(at=at.line)
+    text = _PLAN.format(
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
         target=target if command else _commented(target),
         locustfile=toml_text(seen_from(folder, locustfile)),
@@ -133,6 +139,7 @@ def plan_text(locustfile: Path, command: str | None, host: str | None, folder: P
         fault=fault if command else _commented(fault),
         limits=LIMITS[bool(command)],
     )
+    return _Draft(text, "; ".join(filter(None, (server.warning, at.warning))) if command else "")
 
 
 def _ready(server: _Server, locustfile: Path) -> str:

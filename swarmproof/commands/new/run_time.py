@@ -2,7 +2,7 @@
 
 import ast
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeGuard
 
 _BASES: Final = frozenset({"LoadTestShape", "RateShape"})
 #: How far imports of neighbouring modules are followed. They may form a cycle.
@@ -34,9 +34,12 @@ def timing_lines(locustfile: Path, *, has_fault: bool = True) -> str:
 
 def _declares_load(file: Path) -> bool:
     """Whether it has a `Load` that sets more than `fresh_session`."""
-    calls = (node for node in nodes_of(file) if isinstance(node, ast.Call))
-    loads = (call for call in calls if ast.unparse(call.func) in ("Load", "swarmproof.Load"))
+    loads = (node for node in nodes_of(file) if is_call_of(node, "Load"))
     return any(keyword.arg != "fresh_session" for call in loads for keyword in call.keywords)
+
+
+def is_call_of(node: ast.AST, *names: str) -> TypeGuard[ast.Call]:
+    return isinstance(node, ast.Call) and ast.unparse(node.func).removeprefix("swarmproof.") in names
 
 
 def nodes_of(file: Path) -> list[ast.AST]:

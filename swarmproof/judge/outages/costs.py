@@ -22,7 +22,7 @@ from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, w
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
-from swarmproof.judge.outages.recovery_times import attributed, for_clients
+from swarmproof.judge.outages.recovery_times import attributed_from, for_clients
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.bursts import GAP_NS
@@ -81,9 +81,10 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
     history, facts, latency = UserHistory.read(run), _facts_of(run), (loader or LatencyLoader()).load(run)
     impacts = Outages(Requests(latency, RunInfo.from_json(facts)), faults, history).impacts
     clients = Clients(facts, latency.operations())
+    direct = [for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []
-    for place, (impact, caused) in enumerate(zip(impacts, attributed(impacts, clients), strict=True)):
-        fault, is_unused, of_clients = impact.fault, clients.misses(impact.fault), for_clients(impact, clients)
+    for place, (impact, caused) in enumerate(zip(impacts, attributed_from(impacts, direct), strict=True)):
+        fault, is_unused, of_clients = impact.fault, clients.misses(impact.fault), direct[place]
         if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
             fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
         figures = {

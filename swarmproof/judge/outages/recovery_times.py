@@ -62,7 +62,11 @@ def attributed(impacts: Sequence[Impact], clients: Clients) -> list[Impact]:
 
     All other trouble stays, since the plan need not state every dependency. So the slowest recovery does not change.
     """
-    direct = [for_clients(impact, clients) for impact in impacts]
+    return attributed_from(impacts, [for_clients(impact, clients) for impact in impacts])
+
+
+def attributed_from(impacts: Sequence[Impact], direct: Sequence[Impact]) -> list[Impact]:
+    """The same, for a caller that has `for_clients` of each impact."""
     return [
         _with_unexplained(of_clients, impact, [other for other in reversed(direct) if other.first <= impact.first])
         for impact, of_clients in zip(impacts, direct, strict=True)

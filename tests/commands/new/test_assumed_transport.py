@@ -4,7 +4,7 @@ import tomllib
 
 import pytest
 
-from swarmproof.commands.new.plan import plan_text, warning_for
+from swarmproof.commands.new.plan import plan_text, write_plan
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from swarmproof.commands.new.plan import plan_text, warning_for
 def test_only_a_websocket_that_nobody_named_gets_a_warning(tmp_path, base, body, host, warns):
     locustfile = tmp_path / "locustfile.py"
     locustfile.write_text(f"from swarmproof import {base}\nclass Caller({base}):\n    {body}\n")
-    assert bool(warning_for(locustfile, "node server.js 7000", host)) == warns
+    assert bool(write_plan(locustfile, "node server.js 7000", host, tmp_path / "plan.toml")) == warns
 
 
 def test_a_class_of_another_package_is_not_taken_for_ours_by_its_name(tmp_path):

@@ -5,7 +5,7 @@ import tomllib
 
 import pytest
 
-from swarmproof.commands.new.plan import plan_text, warning_for
+from swarmproof.commands.new.plan import plan_text, write_plan
 from swarmproof.load.fleet.startup.arguments import LocustfileInfo
 from swarmproof.records.histories.ledgers import NOTHING_AT_RISK
 from swarmproof.records.histories.operations import FAIL, OK
@@ -132,7 +132,7 @@ def test_a_new_plan_kills_after_the_last_class_has_started(tmp_path, *, start, h
     classes = LATE_WRITER.format(length=60, start="START").replace('"STARTs"', start)
     (file := tmp_path / "shop.py").write_text("LATER = 30\n" + (script(classes) if has_ledger else classes))
     (fault,) = tomllib.loads(plan_text(file, "./serve {port}", None, tmp_path))["fault"]
-    assert (fault["at"], bool(warning_for(file, "./serve {port}", None))) == (at, warns)
+    assert (fault["at"], bool(write_plan(file, "./serve {port}", None, tmp_path / "plan.toml"))) == (at, warns)
 
 
 @pytest.mark.further
