@@ -15,6 +15,7 @@ from gevent.queue import Empty, SimpleQueue
 
 from swarmproof.core.portable import system
 from swarmproof.load.fleet.startup.host_table import is_placeholder
+from swarmproof.load.locust_adapter.connections.missing_ipv6 import is_lack_of_ipv6, no_ipv6
 
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
 NEXT_ADDRESS_AFTER_S: Final = 0.25
@@ -32,7 +33,7 @@ def connect_to(family: int, address: Any) -> socket.socket:
             gevent.socket.wait_write(sock.fileno())
             problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if problem:
-            raise system.socket_error(problem)
+            raise no_ipv6() if is_lack_of_ipv6(problem, family) else system.socket_error(problem)
     except BaseException:
         sock.close()
         raise

@@ -46,6 +46,8 @@ from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.fleet.setups.sharing import ValueReceiver
 from swarmproof.load.fleet.startup.idle_options import refuse_idle_options
 from swarmproof.load.fleet.startup.library_use import is_extended
+from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
+from swarmproof.load.locust_adapter.channel.surrogates import escape_surrogates_in_messages
 from swarmproof.load.locust_adapter.default_options import remember_default_options
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
@@ -161,6 +163,8 @@ forward_sigterm_to_forks()
 add_own_options(_add_options)
 guard_web_ui()
 keep_monitor_running()
+wrap_connects()
+escape_surrogates_in_messages()
 update_clock_at_init()
 prepend_listener(events.init, _before_init)
 events.init.add_listener(_on_init)

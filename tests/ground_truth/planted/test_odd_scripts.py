@@ -58,9 +58,19 @@ class Pooled(Base):
 @pytest.mark.further
 @pytest.mark.parametrize("is_wrong", [True, False])
 def test_every_failed_assert_is_counted(tmp_path, is_wrong):
+    assert_counted(tmp_path, is_wrong, workers=0)
+
+
+@pytest.mark.extended
+def test_workers_report_every_failed_assert(tmp_path):
+    assert_counted(tmp_path, True, workers=2)
+
+
+def assert_counted(tmp_path, is_wrong, *, workers):
     (tmp_path / "script.py").write_text(SCRIPT)
-    options = {"rate": None, "command": "locust", "env": {"IS_WRONG": str(is_wrong)}}
+    options = {"rate": None, "command": "locust", "workers": workers, "env": {"IS_WRONG": str(is_wrong)}}
     result = real_run(tmp_path, "script.py", "--tolerate", "lag", "--threshold", "fail_ratio < 1%", **options)
+    assert "UnicodeEncodeError" not in result.console
     errors = result.directory.read_json("run.json")["load"].get("user_errors", [])
     tasks = ["StrictClient.read", "Surrogate.read", "check"] if is_wrong else []
     assert {(error["task"], error["is_check"], error["count"]) for error in errors} == {(one, True, 2) for one in tasks}

@@ -10,6 +10,7 @@ from swarmproof.judge import judge
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.support.components import require_namespaces
 from tests.support.processes import ROOT, ServerProcess, wait_until
 from tests.support.real_runs import RealRun
 
@@ -75,3 +76,37 @@ def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path) 
     assert run.requests() == 60
     assert not result.fields.unplanned_outages
     assert result.check("generator")["evidence"]["refused_by_this_machine"]["open files (ulimit -n)"] >= 60 - served
+
+
+CONNECTING = """
+import locust, socket, requests
+from swarmproof.load.connections.dialling import connect_to_any
+from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
+from swarmproof.records.measurements.evidence import shortage_in
+
+wrap_connects()
+BOTH = [(socket.AF_INET, ("127.0.0.1", 80)), (socket.AF_INET6, ("::1", 80))]
+socket.getaddrinfo = lambda *_: [(family, socket.SOCK_STREAM, 0, "", address) for family, address in BOTH]
+
+def attempt():
+    for connect in (lambda: requests.get("http://localhost", timeout=5), lambda: connect_to_any(BOTH)):
+        try:
+            connect()
+        except OSError as error:
+            print(shortage_in(error))
+
+attempt()
+server, held = socket.create_server(BOTH[0][1]), [socket.socket(), socket.socket()]
+for client in held:
+    client.connect(BOTH[0][1])
+attempt()
+"""
+
+
+@pytest.mark.further
+def test_a_lack_of_ipv6_is_no_shortage_and_hides_none() -> None:
+    require_namespaces()
+    setup = "ip link set lo up && ip -6 addr flush lo && echo 40000 40001 >/proc/sys/net/ipv4/ip_local_port_range"
+    isolated = ["unshare", "--map-root-user", "--net", "sh", "-c", f'{setup} && exec "$@"', "sh"]
+    output = subprocess.check_output([*isolated, sys.executable, "-c", CONNECTING], text=True, timeout=120)
+    assert output.splitlines() == ["", "", "local ports", "local ports"]

@@ -45,6 +45,7 @@ WRAPPED = {
     "locust.env.Environment": "create_master_runner",
     "locust.event.EventHook": "fire",
     "locust.html": "render_template_from",
+    "locust.rpc.protocol.Message": "serialize",
     "locust.rpc.zmqrpc.BaseSocket": "__init__",
     "locust.runners.MasterRunner": "handle_message",
     "locust.runners.Runner": "log_exception monitor_cpu_and_memory spawn_users",

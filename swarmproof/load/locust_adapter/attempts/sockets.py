@@ -13,6 +13,7 @@ from typing import Any, Final
 import gevent.socket
 
 from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.load.locust_adapter.connections.missing_ipv6 import is_lack_of_ipv6, no_ipv6
 from swarmproof.load.locust_adapter.connections.sent_data import note_write
 from swarmproof.load.locust_adapter.connections.tls_sockets import (
     observe_tls_reads,
@@ -142,7 +143,12 @@ def _wrap_connect(name: str) -> None:
                 log.note_traffic(b"")
             if _redirections:
                 return _redirections[name](original, sock, *arguments, **named)
-            return original(sock, *arguments, **named)
+            try:
+                return original(sock, *arguments, **named)
+            except OSError as error:
+                if not is_lack_of_ipv6(error.errno, sock.family):
+                    raise
+            raise no_ipv6()  # outside the handler, or its context would count as a shortage
 
         return connect
 
@@ -150,7 +156,8 @@ def _wrap_connect(name: str) -> None:
 
 
 @functools.cache
-def _wrap_connects() -> None:
+def wrap_connects() -> None:
+    """Every run needs these, to tell a lack of IPv6 from one of ports."""
     _wrap_connect("connect")
     _wrap_connect("connect_ex")
 
@@ -158,7 +165,7 @@ def _wrap_connects() -> None:
 def redirect_connections(connect: Function, connect_ex: Function) -> None:
     """Call these instead of the methods of gevent's sockets, with the original, the socket and the address."""
     _redirections.update(connect=connect, connect_ex=connect_ex)
-    _wrap_connects()
+    wrap_connects()
 
 
 @functools.cache
@@ -176,7 +183,7 @@ def observe_sockets() -> None:
     global _is_observing
     _is_observing = True
     wrap_writes()
-    _wrap_connects()
+    wrap_connects()
     wrap(gevent.socket.socket, "recv", _receiving)
     wrap(gevent.socket.socket, "recv_into", _receiving)
     wrap(ssl.SSLObject, "read", _receiving)
