@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import os
 import time
 
 import gevent
@@ -10,6 +11,8 @@ from locust import constant, task
 
 import swarmproof
 from swarmproof import Load, group
+
+ADDRESS = os.environ["PLANTED_SERVER"]
 
 
 def check_in_task():
@@ -21,6 +24,7 @@ def check_in_greenlet():
 
 
 class Stock(locust.HttpUser):
+    host = f"http://{ADDRESS}"
     load = Load(users=1, iterations=3)
     wait_time = constant(0.4)
 
@@ -33,6 +37,7 @@ class Stock(locust.HttpUser):
 
 
 class Visitor(swarmproof.FastHttpUser):
+    host = f"http://{ADDRESS}"
     load = Load(rate="2 for 1s", fresh_session=True)
 
     @task
@@ -41,6 +46,34 @@ class Visitor(swarmproof.FastHttpUser):
             self.client.get("/ours")
             self.client.post("/ours")
         gevent.spawn(check_in_greenlet).join()
+
+
+class HttpCodec:
+    """Lets one of our socket clients use the same server."""
+
+    error, matches_by_id = None, False
+
+    def encode(self, request_id, payload):
+        return b"GET /%s HTTP/1.1\r\n\r\n" % payload
+
+    def receive_data(self, data):
+        return [swarmproof.Reply(None, b"ok")] * data.count(b"k")
+
+
+class Framed(swarmproof.FramedUser):
+    load = Load(users=1, iterations=2)
+    codec = HttpCodec
+    host = f"tcp://{ADDRESS}"
+
+    def check(self, sent, received):
+        if sent != received:
+            raise swarmproof.ServerError("unknown item 7", 404)
+
+    @task
+    def ask(self):
+        for payload in (b"ok", b"other"):
+            with contextlib.suppress(Exception):
+                self.client.request(payload)
 
 
 class Custom(locust.User):

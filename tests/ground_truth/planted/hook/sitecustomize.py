@@ -10,7 +10,15 @@ import os
 import sys
 from importlib.machinery import PathFinder, SourceFileLoader
 
-PACKAGES = ("swarmproof.load.fleet.observing.", "swarmproof.load.fleet.measuring.", "swarmproof.records.tracking.")
+PACKAGES = (
+    "swarmproof.load.fleet.observing.",
+    "swarmproof.load.fleet.measuring.",
+    "swarmproof.load.recording.",
+    "swarmproof.records.service.",
+    "swarmproof.records.tracking.",
+)
+#: These record nothing. They evaluate the script's values, so their exceptions are the script's, and fail its request.
+FOR_THE_SCRIPT = {f"swarmproof.load.recording.{name}" for name in ("check_answers", "expectations", "failures")}
 PLANTED = os.environ.get("PLANTED", "")
 called = set()
 
@@ -24,13 +32,20 @@ def enter(name):
     return name == PLANTED
 
 
+def first_block(function):
+    """Return the function's body, or that of a guard with which it begins, since nothing can fail before that."""
+    first = function.body[-1] if len(function.body) == 1 else function.body[ast.get_docstring(function) is not None]
+    is_guard = isinstance(first, ast.Try) and any("internal_errors." in ast.unparse(one) for one in first.handlers)
+    return first.body if is_guard else function.body
+
+
 class Loader(SourceFileLoader):
     def get_code(self, fullname):
         tree = ast.parse(self.get_source(fullname))
         for node in ast.walk(tree):
             if isinstance(node, ast.FunctionDef) and PLANTED in ("", name := f"{fullname}:{node.name}:{node.lineno}"):
                 statement = ast.parse(f"if planted_enter({name!r}): raise AttributeError('planted')").body[0]
-                node.body.insert(0, ast.increment_lineno(statement, node.lineno - 1))
+                first_block(node).insert(0, ast.increment_lineno(statement, node.lineno - 1))
         return compile(tree, self.path, "exec")
 
 
@@ -38,7 +53,7 @@ class Finder:
     @staticmethod
     def find_spec(name, path=None, _target=None):
         is_wanted = name == PLANTED.partition(":")[0] if PLANTED else name.startswith(PACKAGES)
-        if is_wanted and (spec := PathFinder.find_spec(name, path)):
+        if is_wanted and name not in FOR_THE_SCRIPT and (spec := PathFinder.find_spec(name, path)):
             spec.loader = Loader(name, spec.origin)
             return spec
         return None
