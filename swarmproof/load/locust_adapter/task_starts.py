@@ -21,6 +21,7 @@ from locust.user.users import PytestUser
 from swarmproof.load.locust_adapter.patches import unwrap, wrap
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import enclosing_sets, has_steps_left, run_pytest_user
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.greenlet_state import PoolGate, greenlet_state
 from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 
@@ -180,27 +181,35 @@ def is_in_late_task() -> bool:
 
 def note_request(greenlet: Any, began_ns: int | None) -> int:
     """Note a request of this greenlet, and return how late it is. `began_ns` is None if it has no response time."""
-    part = greenlet_state(greenlet).task_part
-    if part is None:
-        return 0
-    if not part.task.has_request:
-        part.task.has_request = True
-        part.task.user.note_request()
-    if began_ns is None:
-        return 0
-    part.task.user.note_timed_request()
-    if waited_ns := part.waited_ns:
-        part.waited_ns = 0
-        return waited_ns
-    return part.task.lateness_ns and part.lateness_ns(began_ns)
+    try:
+        part = greenlet_state(greenlet).task_part
+        if part is None:
+            return 0
+        if not part.task.has_request:
+            part.task.has_request = True
+            part.task.user.note_request()
+        if began_ns is None:
+            return 0
+        part.task.user.note_timed_request()
+        if waited_ns := part.waited_ns:
+            part.waited_ns = 0
+            return waited_ns
+        return part.task.lateness_ns and part.lateness_ns(began_ns)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def note_request_end(greenlet: Any, ended_ns: int) -> None:
     """A timed request of this greenlet has ended, so those that its task begins afterwards are not late."""
-    part = greenlet_state(greenlet).task_part
-    if part is not None and part.task.has_request:
-        part.has_ended_request = True
-        part.task.first_end_ns = min(ended_ns, part.task.first_end_ns or ended_ns)
+    try:
+        part = greenlet_state(greenlet).task_part
+        if part is not None and part.task.has_request:
+            part.has_ended_request = True
+            part.task.first_end_ns = min(ended_ns, part.task.first_end_ns or ended_ns)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def take_lateness_ns(greenlet: Any, took_ns: int | None, ended_ns: int) -> int:

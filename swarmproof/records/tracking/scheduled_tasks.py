@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from greenlet import getcurrent
 
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 #: Scripts round response times to milliseconds, so consecutive requests can seem to overlap by this much.
@@ -31,17 +32,25 @@ class GreenletSchedule:
         self.is_in_sequence = False
 
     def begin_task(self) -> None:
-        self.wait_for_start(self.is_in_sequence)
-        self.is_in_task, self.is_between_tasks = True, False
-        greenlet_state(getcurrent()).task_part = TaskPart(ScheduledTask(self, self.lateness_ns))
+        try:
+            self.wait_for_start(self.is_in_sequence)
+            self.is_in_task, self.is_between_tasks = True, False
+            greenlet_state(getcurrent()).task_part = TaskPart(ScheduledTask(self, self.lateness_ns))
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def end_task(self, *, is_cut_off: bool = False) -> None:
-        self.is_between_tasks = True
-        if self.is_in_task:
-            self.is_in_task = False
-            if self.has_load and not is_cut_off:
-                greenlet_state(getcurrent()).task_ended_ns = monotonic_ns()
-            self.note_end(is_cut_off)
+        try:
+            self.is_between_tasks = True
+            if self.is_in_task:
+                self.is_in_task = False
+                if self.has_load and not is_cut_off:
+                    greenlet_state(getcurrent()).task_ended_ns = monotonic_ns()
+                self.note_end(is_cut_off)
+        except Exception as error:
+            internal_errors.add_and_log(error)
+            raise
 
     def wait_for_start(self, is_begun: bool = False) -> None:
         """Return when the next task is to start, with `lateness_ns` set. Raises StopUser if there is none.

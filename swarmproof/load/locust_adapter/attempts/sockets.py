@@ -21,6 +21,7 @@ from swarmproof.load.locust_adapter.connections.tls_sockets import (
     wrap_tls_writes,
 )
 from swarmproof.load.locust_adapter.patches import Function, wrap
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.call_log import CallLog, current_log
 from swarmproof.records.tracking.call_outcomes import READING
 
@@ -55,45 +56,55 @@ def _give_up(log: CallLog, socket_id: int) -> None:
 
 
 def _sent(log: CallLog, sock: Any, data: bytes) -> None:
-    if request := _REQUEST.match(data):
-        if log.on_wire:
-            _give_up(log, id(sock))
-        method = request[1].decode()
-        if method in READING and not log.in_block:
-            return
-        if method != "CONNECT" and not _UPGRADE.search(data):  # those open another protocol
-            head, _, data = data.partition(b"\r\n\r\n")
-            log.on_wire[id(sock)] = (call := log.begin_http(method, request[2].decode("latin-1"))), b""
-            log.add_part(call, head)
-            if len(log.on_wire) > _MAX_WAITING:
-                _give_up(log, next(iter(log.on_wire)))
-    if id(sock) in log.on_wire:
-        log.add_part(log.on_wire[id(sock)][0], data, is_body=True)
-    if log.in_block:
-        is_http2 = data.startswith(_HTTP2_PREFACE) or (hasattr(sock, _ALPN) and getattr(sock, _ALPN)() == "h2")
-        if is_http2 and not log.has_used_http2:  # what follows its `request` event only reads or closes the response
-            log.has_used_http2 = True
-            log.note_unobserved("HTTP/2")
-        log.note_traffic(data)
+    try:
+        if request := _REQUEST.match(data):
+            if log.on_wire:
+                _give_up(log, id(sock))
+            method = request[1].decode()
+            if method in READING and not log.in_block:
+                return
+            if method != "CONNECT" and not _UPGRADE.search(data):  # those open another protocol
+                head, _, data = data.partition(b"\r\n\r\n")
+                log.on_wire[id(sock)] = (call := log.begin_http(method, request[2].decode("latin-1"))), b""
+                log.add_part(call, head)
+                if len(log.on_wire) > _MAX_WAITING:
+                    _give_up(log, next(iter(log.on_wire)))
+        if id(sock) in log.on_wire:
+            log.add_part(log.on_wire[id(sock)][0], data, is_body=True)
+        if log.in_block:
+            is_http2 = data.startswith(_HTTP2_PREFACE) or (hasattr(sock, _ALPN) and getattr(sock, _ALPN)() == "h2")
+            if (
+                is_http2 and not log.has_used_http2
+            ):  # what follows its `request` event only reads or closes the response
+                log.has_used_http2 = True
+                log.note_unobserved("HTTP/2")
+            log.note_traffic(data)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def _received(sock: Any, result: Any, arguments: tuple[Any, ...], named: dict[str, Any]) -> None:
-    if (log := current_log()) is None or not log.on_wire or id(sock) not in log.on_wire:  # `id` calls audit hooks
-        return
-    if isinstance(result, int):  # the number of bytes put into a buffer
-        buffers = (value for value in (*arguments, *named.values()) if not isinstance(value, int))
-        result = _head_of(next(buffers, b""))[:result]
-    call, head = log.on_wire.pop(id(sock))
-    head = (head + result)[:_MAX_BYTES]
-    status = _STATUS.search(head)
-    fields, end, _ = head[status.end() if status else 0 :].partition(b"\r\n\r\n")
-    if result and not (status and end):
-        log.on_wire[id(sock)] = call, head
-    if status:  # a client may read no further
-        location = _LOCATION.search(fields)
-        log.end_http(call, int(status[1]), location[1].decode("latin-1") if location else "")
-    elif not result:
-        log.end(call)
+    try:
+        if (log := current_log()) is None or not log.on_wire or id(sock) not in log.on_wire:  # `id` calls audit hooks
+            return
+        if isinstance(result, int):  # the number of bytes put into a buffer
+            buffers = (value for value in (*arguments, *named.values()) if not isinstance(value, int))
+            result = _head_of(next(buffers, b""))[:result]
+        call, head = log.on_wire.pop(id(sock))
+        head = (head + result)[:_MAX_BYTES]
+        status = _STATUS.search(head)
+        fields, end, _ = head[status.end() if status else 0 :].partition(b"\r\n\r\n")
+        if result and not (status and end):
+            log.on_wire[id(sock)] = call, head
+        if status:  # a client may read no further
+            location = _LOCATION.search(fields)
+            log.end_http(call, int(status[1]), location[1].decode("latin-1") if location else "")
+        elif not result:
+            log.end(call)
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def _after_send(sock: Any, data: Any, count: int) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 from gevent import Greenlet, getcurrent
 
 from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.greenlet_state import GreenletState, greenlet_state
 
 Job = Callable[[], Any]
@@ -39,7 +40,11 @@ def inherit_state() -> None:
 
 
 def _on_spawn(greenlet: Any) -> None:
-    greenlet_state(greenlet).inherit_from(greenlet_state(getcurrent()))
+    try:
+        greenlet_state(greenlet).inherit_from(greenlet_state(getcurrent()))
+    except Exception as error:
+        internal_errors.add_and_log(error)
+        raise
 
 
 def _submit_for_current(submit: Submit, job: Job) -> Future[Any]:
