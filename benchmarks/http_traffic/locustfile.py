@@ -9,6 +9,7 @@ from typing import Any
 
 import gevent
 from locust import constant, constant_throughput, events
+from locust.runners import Runner
 
 _module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
 Client: Any = getattr(importlib.import_module(_module), _name)
@@ -171,7 +172,7 @@ class Shopper(Client):  # type: ignore[misc]
             time.sleep(random.random() / USER_RATE)
 
 
-def follow_steps(runner: Any) -> None:
+def follow_steps(runner: Runner) -> None:
     """Start as many users as the file "users" asks for. A load shape would react up to a second later."""
     order = FOLDER / "users"
     while True:

@@ -12,9 +12,11 @@ import gevent
 from flask import Response, has_request_context, jsonify, request, url_for
 from locust import User, constant, events, stats, task
 from locust.env import Environment
+from locust.runners import Runner
+from locust.web import WebUI
 
 from swarmproof.load.fleet.environment_state import COMMANDER
-from swarmproof.load.locust_adapter.environment.parts import app_of, web_ui_of
+from swarmproof.load.locust_adapter.environment.parts import app_of, runner_of, web_ui_of
 
 IS_STOCK: Final = os.environ.get("WEB_PAGES_MODE") == "stock"
 if not IS_STOCK:
@@ -79,7 +81,7 @@ class Probe:
     def age(self, seconds: int, names: int) -> str:
         """Give the test a past of so many seconds."""
         paths = [f"/page/{number}" for number in range(names)]
-        _age_statistics(self._environment.runner, seconds, paths)
+        _age_statistics(runner_of(self._environment), seconds, paths)
         if not IS_STOCK:
             add_past(COMMANDER.require(self._environment), seconds, [f"GET {path}" for path in paths])
         gc.collect()  # a real run would have spread this, and the next second's bookkeeping, over its hours
@@ -88,11 +90,11 @@ class Probe:
         return ""
 
 
-def _age_statistics(runner: Any, seconds: int, paths: list[str]) -> None:
+def _age_statistics(runner: Runner, seconds: int, paths: list[str]) -> None:
     chance = random.Random(1)
     for path in paths:
         for _ in range(200):
-            runner.stats.get(path, "GET").log(chance.lognormvariate(3, 1), 0)
+            runner.stats.get(path, "GET").log(round(chance.lognormvariate(3, 1)), 0)
     for number in range(_ERROR_TEXTS):
         failure = "GET", chance.choice(paths), f"HTTP 503: order {number} could not be stored. " * (1 + number % 30)
         error = runner.stats.errors[stats.StatsError.create_key(*failure)] = stats.StatsError(*failure)
@@ -103,12 +105,12 @@ def _age_statistics(runner: Any, seconds: int, paths: list[str]) -> None:
         stats.update_stats_history(runner)
 
 
-def _add_probe(environment: Environment, web_ui: Any, **_: Any) -> None:
+def _add_probe(environment: Environment, web_ui: WebUI | None, **_: Any) -> None:
     if web_ui:
         probe = Probe(environment)
         for view in (probe.longest, probe.requests, probe.routes):
-            web_ui.app.add_url_rule(f"/probe/{view.__name__}", view_func=view)
-        web_ui.app.add_url_rule("/probe/age/<int:seconds>/<int:names>", view_func=probe.age)
+            app_of(web_ui).add_url_rule(f"/probe/{view.__name__}", view_func=view)
+        app_of(web_ui).add_url_rule("/probe/age/<int:seconds>/<int:names>", view_func=probe.age)
 
 
 events.init.add_listener(_add_probe)

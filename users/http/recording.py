@@ -1,13 +1,16 @@
 """What is written down of an HTTP request: Locust's row is (method, name), as for its own users."""
 
+from __future__ import annotations
+
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.connections.call import Call
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout
 from swarmproof.load.recording.requests import EPOCH_OFFSET_S, Recording
@@ -20,6 +23,9 @@ from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.transport.connecting import add_time
 
+if TYPE_CHECKING:
+    from locust.env import Environment
+
 
 def epoch_s(monotonic_ns: int) -> float:
     return EPOCH_OFFSET_S + monotonic_ns / NS_PER_S
@@ -28,12 +34,14 @@ def epoch_s(monotonic_ns: int) -> float:
 class HttpRecording(Recording):
     """Of one method, for all users of a class with the same host."""
 
-    def __init__(self, environment: Any, method: str, host: str, class_name: str = "") -> None:
+    def __init__(self, environment: Environment, method: str, host: str, class_name: str = "") -> None:
         super().__init__(environment, method, host, dict, class_name)
         self._authority = host
         self._first_bytes: dict[str, Callable[[int], None]] = {}
 
-    def for_method(self, method: str) -> "HttpRecording":
+    def for_method(self, method: str) -> HttpRecording:
+        if method == self.request_type:  # as for nearly every caught response
+            return self
         return recording_of(self._environment, method, self._authority, self.class_name)
 
     @cached_property
@@ -178,12 +186,17 @@ class HttpRecording(Recording):
         return self.listeners == self.locust_alone
 
 
-def recording_of(environment: Any, method: str, host: str, class_name: str = "") -> HttpRecording:
+#: Recordings hold the rows of one test, so they are stored with its `recorder.names`.
+_RECORDINGS: Final = EnvironmentState[tuple[object, dict[tuple[str, str, str], HttpRecording]]]("http_recordings")
+
+
+def recording_of(environment: Environment, method: str, host: str, class_name: str = "") -> HttpRecording:
     """The one of this environment."""
-    known: dict[tuple[str, str, str], HttpRecording] | None = getattr(environment, "http_recordings", None)
-    if known is None or environment.http_recordings_names is not recorder.names:  # they hold the rows of one test
-        known = environment.http_recordings = {}
-        environment.http_recordings_names = recorder.names
+    stored = _RECORDINGS.get(environment)
+    if stored is None or stored[0] is not recorder.names:
+        stored = recorder.names, {}
+        _RECORDINGS.set(environment, stored)
+    _, known = stored
     recording = known.get((method, host, class_name))
     if recording is None:
         recording = known[method, host, class_name] = HttpRecording(environment, method, host, class_name)

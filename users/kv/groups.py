@@ -16,10 +16,12 @@ from swarmproof.targets.stores.store import Store
 if TYPE_CHECKING:
     from locust.env import Environment
 
+    from swarmproof.users.kv.user import KvUser
+
 _WRITES: Final = ("put", "append", "cas", "delete", "transaction", "transfer", "send", "add", "increment", "acquire")
 
 
-def group_of(user_class: Any, classes: Sequence[Any], environment: Environment) -> str | None:
+def group_of(user_class: type[KvUser], classes: Sequence[type[KvUser]], environment: Environment) -> str | None:
     """The name of the group of one of `classes`, the same in every process; None if there is only one group."""
     if len(classes) == 1:
         return None
@@ -33,7 +35,7 @@ def group_of(user_class: Any, classes: Sequence[Any], environment: Environment) 
     return groups[user_class] if len(set(groups.values())) > 1 else None
 
 
-def _places(user_class: Any, environment: Environment) -> set[tuple[Any, str]]:
+def _places(user_class: type[KvUser], environment: Environment) -> set[tuple[Any, str]]:
     try:
         host = user_class.target(environment)
     except LocalProtocolError:  # its own users report that
@@ -41,7 +43,7 @@ def _places(user_class: Any, environment: Environment) -> set[tuple[Any, str]]:
     return {(address, host.path) for address in host.addresses}
 
 
-def _write_methods(user_class: Any) -> set[str]:
+def _write_methods(user_class: type[KvUser]) -> set[str]:
     if not issubclass(user_class, Store):
         return set()
     # Any method that a plugin's workload adds may write.
@@ -49,7 +51,7 @@ def _write_methods(user_class: Any) -> set[str]:
     return set(user_class.having([*_WRITES, *added]))
 
 
-def _only_reads(user_class: Any) -> bool:
+def _only_reads(user_class: type[KvUser]) -> bool:
     return issubclass(user_class, Store) and not _write_methods(user_class)
 
 

@@ -18,6 +18,7 @@ import numpy as np
 from gevent import GreenletExit, get_hub, getcurrent
 from gevent.event import AsyncResult
 from locust import runners
+from locust.runners import Runner
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows, SetupRows
@@ -96,7 +97,7 @@ class Supply:
 class Asker:
     """Gets the rows for one worker's users from the master."""
 
-    def __init__(self, name: str, runner: Any) -> None:
+    def __init__(self, name: str, runner: Runner) -> None:
         self._name = name
         self._runner = runner
         self._number = 0

@@ -49,6 +49,7 @@ from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
 from swarmproof.load.locust_adapter.channel.surrogates import escape_surrogates_in_messages
 from swarmproof.load.locust_adapter.default_options import remember_default_options
+from swarmproof.load.locust_adapter.environment.parts import web_ui_of
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
@@ -139,7 +140,7 @@ def _extend_web_ui(extension: Commander) -> None:
     attach(extension.environment, Live(extension))
 
     def check_login() -> None:  # when all listeners of init have run: a locustfile may bring a login of its own
-        if sentence := login.problem(extension.environment.web_ui):
+        if sentence := login.problem(web_ui_of(extension.environment)):
             logger.error("%s", sentence)
             logging.shutdown()
             # Nothing has begun yet; a gentle end would let the web server start meanwhile, and complain.

@@ -43,7 +43,7 @@ def before_worker_connects(prepare: Callable[[], None]) -> None:
 
     @around(WorkerRunner, "__init__")
     def prepare_and_connect(
-        connect: Function, self: Any, environment: Environment, *arguments: Any, **named: Any
+        connect: Function, self: WorkerRunner, environment: Environment, *arguments: Any, **named: Any
     ) -> None:
         if runs_locustfile(environment):
             prepare()

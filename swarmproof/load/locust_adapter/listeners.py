@@ -10,6 +10,7 @@ from gevent import GreenletExit
 from locust import log
 from locust.event import EventHook
 from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
+from locust.runners import Runner
 
 from swarmproof.load.locust_adapter.patches import replace, wrap
 
@@ -29,7 +30,7 @@ def prepend_listener(hook: EventHook, listener: Listener) -> None:
     hook._handlers.insert(0, listener)
 
 
-def feeds_statistics(listener: Listener, runner: Any) -> bool:
+def feeds_statistics(listener: Listener, runner: Runner | None) -> bool:
     """Whether this is the `request` listener with which `runner` updates Locust's statistics."""
     if runner is None or getattr(listener, "__module__", "") != "locust.runners":
         return False

@@ -15,7 +15,8 @@ from typing import Any, Final, Protocol
 import gevent
 from gevent.event import AsyncResult
 from locust.env import Environment
-from locust.runners import MasterRunner
+from locust.runners import MasterRunner, Runner, WorkerRunner
+from locust.web import WebUI
 
 from swarmproof.load.locust_adapter.channel.master_messages import master_messages
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
@@ -203,13 +204,13 @@ def end_test(environment: Environment, is_stopping: Callable[[], bool]) -> None:
         environment.web_ui.stop()
 
 
-def keep_web_timer(web_ui: Any, is_kept: Callable[[], bool]) -> None:
+def keep_web_timer(web_ui: WebUI, is_kept: Callable[[], bool]) -> None:
     """Let the run time continue when `is_kept()`. Locust cancels it at each `/swarm`, even one that only adds users."""
-    cancel = web_ui._cancel_run_time_timer
+    cancel: Callable[[], None] = web_ui._cancel_run_time_timer
     replace(web_ui, "_cancel_run_time_timer", lambda: None if is_kept() else cancel())
 
 
-def handle_sigterm_in_shape(runner: Any, end: Callable[[], None]) -> None:
+def handle_sigterm_in_shape(runner: Runner, end: Callable[[], None]) -> None:
     """Call `end` on SIGTERM while a shape runs. Headless Locust installs its handler only afterwards, and would die."""
     start_shape = runner.start_shape
 
@@ -220,7 +221,7 @@ def handle_sigterm_in_shape(runner: Any, end: Callable[[], None]) -> None:
     replace(runner, "start_shape", start_with_handler)
 
 
-def before_first_users(worker: Any, announce: Callable[[], None]) -> None:
+def before_first_users(worker: WorkerRunner, announce: Callable[[], None]) -> None:
     """Call `announce` whenever a worker without users is about to start some."""
     start_worker = worker.start_worker
 
@@ -232,7 +233,7 @@ def before_first_users(worker: Any, announce: Callable[[], None]) -> None:
     replace(worker, "start_worker", announce_and_start)
 
 
-def ignore_spawn_jobs(worker: Any, is_ignored: Callable[[], bool]) -> None:
+def ignore_spawn_jobs(worker: WorkerRunner, is_ignored: Callable[[], bool]) -> None:
     """Leave a worker's number of users unchanged by the master's jobs that arrive while `is_ignored()`."""
     start_worker = worker.start_worker
 

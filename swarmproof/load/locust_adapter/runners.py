@@ -7,6 +7,7 @@ from typing import Any
 import gevent
 from locust import User, log, runners
 from locust.env import Environment
+from locust.runners import Runner, WorkerRunner
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.records.recorder import recorder
@@ -29,12 +30,12 @@ def worker_of(environment: Environment) -> runners.WorkerRunner:
     return environment.runner
 
 
-def send_report(worker: Any) -> None:
+def send_report(worker: WorkerRunner) -> None:
     """Send the master a report now, without waiting for the next interval."""
     worker._send_stats()
 
 
-def wrap_shutdown(runner: Any, stop: Wrapper, quit_: Wrapper) -> None:
+def wrap_shutdown(runner: Runner, stop: Wrapper, quit_: Wrapper) -> None:
     patches.replace(runner, "stop", partial(stop, runner.stop))
     patches.replace(runner, "quit", partial(quit_, runner.quit))
 
@@ -53,7 +54,7 @@ def keep_monitor_running() -> None:
             gevent.sleep(runners.CPU_MONITOR_INTERVAL)
 
 
-def watch_users(runner: Any, on_asked: Callable[[dict[str, int]], None], on_start: Callable[[Any], None]) -> None:
+def watch_users(runner: Runner, on_asked: Callable[[dict[str, int]], None], on_start: Callable[[Any], None]) -> None:
     """Call `on_asked` with the number of users that classes are to have, and `on_start` before each user runs.
 
     Locust passes on only the difference between those numbers and the users that are still running.
@@ -97,7 +98,7 @@ def set_cpu_warning_threshold(percent: int) -> None:
     patches.replace(runners, "CPU_WARNING_THRESHOLD", percent)
 
 
-def set_cpu_usage(runner: Any, percent: float) -> None:
+def set_cpu_usage(runner: Runner, percent: float) -> None:
     """In a `usage_monitor` listener: replace the measurement that Locust reports."""
     runner.current_cpu_usage = percent
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 
@@ -17,7 +18,7 @@ def are_tasks_filtered(environment: Environment) -> bool:
     return bool(getattr(environment, "_tasks_filtered", False))
 
 
-def is_emptied_by_tags(environment: Environment, user_class: Any) -> bool:
+def is_emptied_by_tags(environment: Environment, user_class: type[User]) -> bool:
     """Whether tags were given, and the class has no task left."""
     sources = (environment, environment.parsed_options)
     has_tags = any(getattr(source, name, None) for source in sources for name in ("tags", "exclude_tags"))

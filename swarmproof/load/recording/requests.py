@@ -16,11 +16,13 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 | a reply that no request waited for   | an error, no request      |                  | yes        |
 """
 
+from __future__ import annotations
+
 import copy
 import time
 from collections.abc import Callable, Iterable
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent import Timeout, getcurrent
 
@@ -53,6 +55,9 @@ from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import count_request, fail_task, life_of, note_request_name
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
 # slow requests needs no better.
@@ -99,13 +104,18 @@ class Recording:
     #: False for requests that only keep the connection alive.
     serves_user = True
     _one_way_ns = 0
-    _attempts: "Recording | None" = None
+    _attempts: Recording | None = None
     #: Returns the failure to show instead of a request's, for a client that has advice to add.
     explain: Callable[[RequestFailure], RequestFailure] | None = None
 
     @bookkeeping
     def __init__(
-        self, environment: Any, request_type: str, url: str, context: Callable[[], dict[str, Any]], class_name: str = ""
+        self,
+        environment: Environment,
+        request_type: str,
+        url: str,
+        context: Callable[[], dict[str, Any]],
+        class_name: str = "",
     ) -> None:
         #: The user class in whose account the requests are counted.
         self.class_name = class_name
@@ -113,7 +123,7 @@ class Recording:
         self._environment = environment
         self._url = url
         self._context = context
-        self._fire = environment.events.request.fire
+        self._fire: Callable[..., None] = environment.events.request.fire
         self.listeners: list[Any] = listeners_of(environment.events.request)
         self.locust_alone = [listener for listener in self.listeners if _is_locusts_own(listener, environment)]
         self._tallies: dict[str, tuple[Tally, Callable[[int], None], Callable[[int], None], Callable[[int], None]]] = {}
@@ -125,7 +135,7 @@ class Recording:
 
     @staticmethod
     @bookkeeping
-    def of_user(user: Any, request_type: str, url: str) -> "Recording":
+    def of_user(user: Any, request_type: str, url: str) -> Recording:
         recording = Recording(user.environment, request_type, url, user.context, type(user).__name__)
         recording.user = user
         return recording
@@ -212,7 +222,7 @@ class Recording:
             raise
 
     @bookkeeping
-    def in_role(self, role: Role) -> "Recording":
+    def in_role(self, role: Role) -> Recording:
         """Return a recording for something other than the tasks' requests. The circuit breaker does not see it."""
         recording = copy.copy(self)
         recording.role, recording.breaker, recording._tallies, recording._working = role, None, {}, {}
@@ -557,7 +567,7 @@ def ends_a_user(error: BaseException) -> bool:
     return not isinstance(error, Exception) or isinstance(error, ENDINGS)
 
 
-def _is_locusts_own(listener: Any, environment: Any) -> bool:
+def _is_locusts_own(listener: Any, environment: Environment) -> bool:
     """Whether this listener of the request event need not hear of what we count in batches: the runner's own, which
     feeds Locust's statistics, and one that records what others send."""
     return getattr(listener, "skips_recorded", False) or feeds_statistics(listener, environment.runner)

@@ -21,6 +21,7 @@ from typing import Any, Final
 import gevent
 from gevent.event import Event
 from locust import User
+from locust.env import Environment
 from locust.exception import StopTest, StopUser
 
 from swarmproof.load.feeds.errors import FeedUsedUp
@@ -28,6 +29,7 @@ from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.observing.pending_checks import has_pending_check
 from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
@@ -277,9 +279,9 @@ def next_payload(user: Any) -> None:
     user.client.request(user.next_payload(), user.request_name)
 
 
-def rehearse_users(environment: Any, job: TryJob, journal: Journal, limits: TimeLimits) -> None:
+def rehearse_users(environment: Environment, job: TryJob, journal: Journal, limits: TimeLimits) -> None:
     # Locust keeps the classes of the command line in no particular order.
-    in_order = dict.fromkeys([*environment.available_user_classes.values(), *environment.user_classes])
+    in_order = dict.fromkeys([*available_classes(environment).values(), *environment.user_classes])
     due = [each for each in in_order if each in environment.user_classes and (each.weight or each.fixed_count)]
     fresh = profile_of(environment).fresh_classes
     for number in range(job.repeat):

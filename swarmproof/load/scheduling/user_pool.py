@@ -10,8 +10,10 @@ from typing import Any
 import gevent
 from gevent import get_hub, getcurrent
 from gevent.pool import Group
+from locust.env import Environment
 from locust.exception import StopTest
 
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.load.locust_adapter.visits.slots import new_user
@@ -32,7 +34,7 @@ class _Occupant:
 class UserPool:
     """`on_leave` gets the gate of each user that has ended. It must not block."""
 
-    def __init__(self, environment: Any, group: LoadGroup, on_leave: Callable[[Gate], None]) -> None:
+    def __init__(self, environment: Environment, group: LoadGroup, on_leave: Callable[[Gate], None]) -> None:
         self._environment, self._on_leave = environment, on_leave
         self._class_name, self._stop_timeout_s = group.name, group.stop_timeout_s
         self.seats: set[int] = set()
@@ -105,7 +107,7 @@ class UserPool:
                 return
             raise
         if not self._is_closed:
-            user.start(environment.runner.user_greenlets)
+            user.start(runner_of(environment).user_greenlets)
             del self._by_greenlet[occupant.greenlet]
             self._follow(occupant, user.greenlet)
 

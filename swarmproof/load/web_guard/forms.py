@@ -3,19 +3,25 @@
 Locust itself lets `/swarm` set any parsed option, such as a file to write, and `/user` any attribute of a user class.
 """
 
+from __future__ import annotations
+
 import json
 import logging
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import unquote
 
 from flask import Response, g, jsonify, make_response, request
 from werkzeug.datastructures import ImmutableMultiDict
 
+from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.locust_adapter.web.application import wrap_view
 from swarmproof.load.web_guard.origins import is_from_page
 from swarmproof.load.web_guard.script_options import Refused, ScriptOptions
+
+if TYPE_CHECKING:
+    from locust.web import WebUI
 
 logger = logging.getLogger(__name__)
 
@@ -26,9 +32,9 @@ _FILE_PARAMETER: Final = "sslkeylogfile"
 _MAX_QUOTED_CHARS: Final = 100
 
 
-def restrict(web_ui: Any) -> None:
+def restrict(web_ui: WebUI) -> None:
     """Check both routes before any other hook of the application sees their fields."""
-    app, options = web_ui.app, ScriptOptions(web_ui.environment)
+    app, options = app_of(web_ui), ScriptOptions(web_ui.environment)
     locust_swarm = app.view_functions["locust.swarm"]
 
     @_with_refusals
@@ -76,7 +82,7 @@ def _set_refusal_status(response: Response) -> Response:
     return response
 
 
-def _check_start(web_ui: Any, script_options: frozenset[str]) -> None:
+def _check_start(web_ui: WebUI, script_options: frozenset[str]) -> None:
     shown = web_ui.template_args
     defaults = {name: option["default_value"] for name, option in shown.get("extra_options", {}).items()}
     picker = _PICKER_FIELDS if web_ui.userclass_picker_is_active else ()
@@ -88,7 +94,7 @@ def _check_start(web_ui: Any, script_options: frozenset[str]) -> None:
     request.form = ImmutableMultiDict([(name, text) for name, text in fields if name not in script_options])
 
 
-def _check_user(web_ui: Any) -> None:
+def _check_user(web_ui: WebUI) -> None:
     try:
         settings = json.loads(request.data)
     except (ValueError, RecursionError):

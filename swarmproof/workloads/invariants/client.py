@@ -29,6 +29,7 @@ from swarmproof.records.tracking.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 _DENIED: Final = (401, 403)
@@ -136,7 +137,9 @@ class _ErrorPage(Response):
 class InvariantClient(ReadClient):
     """Until `has_begun` is set, after the login, it behaves like the client of a reader."""
 
-    def __init__(self, environment: Environment, host: str | None, user: Any, redirects: Sequence[str]) -> None:
+    def __init__(
+        self, environment: Environment, host: str | None, user: type[User] | None, redirects: Sequence[str]
+    ) -> None:
         super().__init__(environment, host, user)
         self._redirects = redirects
         #: The paths that were read without a redirect.

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, Final
 import gevent
 import requests
 from locust import events
+from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.core.redaction import redact
@@ -83,7 +84,7 @@ class CleanUp:
         parent = objects.parent.name if objects.parent else None
         self._dependencies.add(objects.name, parent, [other.name for other in objects.referred])
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
+    def _on_init(self, environment: Environment, **_: Any) -> None:
         hooks, runner = environment.events, environment.runner
         _end_on_hangup()
         if isinstance(runner, WorkerRunner):

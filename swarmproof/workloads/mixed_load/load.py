@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from locust import HttpUser, events, task
+from locust.env import Environment
 from locust.exception import RescheduleTask
 
 from swarmproof.core.json_members import leaves
@@ -126,7 +127,7 @@ class MixedLoad:
     def _log_in(self, client: Any) -> None:
         client.headers.update(self._headers)
 
-    def _on_init(self, environment: Any, **_: Any) -> None:
+    def _on_init(self, environment: Environment, **_: Any) -> None:
         if not self._resources and any(getattr(user, "api", None) is self for user in environment.user_classes):
             raise SystemExit("there is nothing to test; declare or enable a resource in the locustfile")
 

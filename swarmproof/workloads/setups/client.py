@@ -11,6 +11,7 @@ from swarmproof.load.locust_adapter.http_clients.response_classes import set_res
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, ReadClient, ReadError, Response
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 #: One request may fill a database. The clients need a finite timeout.
@@ -47,7 +48,7 @@ class _CaughtResponse(Response):
 class SetupClient(ReadClient):
     names_causes = True
 
-    def __init__(self, environment: Environment, host: str | None, user: Any) -> None:
+    def __init__(self, environment: Environment, host: str | None, user: type[User] | None) -> None:
         super().__init__(environment, host, user)
         self.reply_within_s = _UNLIMITED_S
         #: The latest request of any protocol.

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import gevent
 from gevent.pool import Group
-from locust.runners import STATE_INIT, STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRunner
+from locust.runners import STATE_INIT, STATE_RUNNING, STATE_SPAWNING, MasterRunner, Runner, WorkerRunner
 
 from swarmproof.records.clock import adopt_wall_clock, check_wall_clock, clock_name, read_clock
 from swarmproof.records.clocks import CLOCKS_JSON, UNMEASURED_ERROR_NS, ClockMeasurement, ClockOffset, write_clocks
@@ -38,7 +38,7 @@ _PAUSE_S: Final = 0.002
 class MasterClocks:
     """The master's side: polls the workers' clocks during a test, and keeps ``clocks.json`` up to date."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: MasterRunner) -> None:
         self._runner = runner
         self._run: RunDirectory | None = None
         self._measured: dict[str, ClockMeasurement] = {}
@@ -133,7 +133,7 @@ class MasterClocks:
                 note_stopped(self._run.file(CLOCKS_JSON), error_name(error))
 
 
-def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) -> None:
+def _on_question(runner: Runner, process: Callable[[], str], msg: Any, **_: Any) -> None:
     """In a worker: adopt the master's wall clock, and reply with the local monotonic time."""
     if wall_ns := msg.data.get("wall_ns"):
         offset_ns = 0 if msg.data["clock"] == clock_name() else msg.data["offset_ns"]
@@ -145,13 +145,13 @@ def _on_question(runner: Any, process: Callable[[], str], msg: Any, **_: Any) ->
         runner.send_message(CLOCK, data | {"process": name})
 
 
-def _check_by_spawn_message(runner: Any) -> None:
+def _check_by_spawn_message(runner: WorkerRunner) -> None:
     """Check the wall clock against the spawn message: records may be written before the master's first poll."""
     if sent_s := runner.last_received_spawn_timestamp:
         check_wall_clock(int(sent_s * 1e9))
 
 
-def attach(runner: Any, process: Callable[[], str]) -> MasterClocks | None:
+def attach(runner: Runner, process: Callable[[], str]) -> MasterClocks | None:
     """Register the clock messages with `runner`. Returns the master's side on a master, otherwise None.
 
     In a worker, `process()` returns the name of its record files, or "" before its first test.

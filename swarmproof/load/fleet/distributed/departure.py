@@ -14,10 +14,10 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
 from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
 from swarmproof.load.fleet.environment_state import SCHEDULER
-from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.membership.departure import before_shutdown
 from swarmproof.load.locust_adapter.run_time import SETUP_WITHIN_S, ignore_spawn_jobs
+from swarmproof.load.locust_adapter.runners import worker_of
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -28,7 +28,7 @@ class Departure:
     """Create it at `init` in a worker."""
 
     def __init__(self, environment: Environment, slots: WorkerSlots) -> None:
-        self._environment, self._runner, self._slots = environment, runner_of(environment), slots
+        self._environment, self._runner, self._slots = environment, worker_of(environment), slots
         #: Whether the worker was still in a test when it was told to exit.
         self.was_in_test = False
         self._is_stopping = self._takes_no_users = False

@@ -26,7 +26,7 @@ _LOOK_EVERY_S: Final = 0.25
 class LostWorkers:
     """For each test, call `start` and `watch`, and `settle` after the last reports. Only a master has workers."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: MasterRunner) -> None:
         self._runner = runner
         self._watcher: Any = None
         self._is_master = isinstance(runner, MasterRunner)

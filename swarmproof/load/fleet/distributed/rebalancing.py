@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from locust.runners import STATE_MISSING, STATE_RUNNING
+from locust.runners import STATE_MISSING, STATE_RUNNING, MasterRunner
 
 from swarmproof.load.fleet.distributed.placement import Placement
 from swarmproof.load.fleet.distributed.worker_slots import SlotReport
@@ -38,7 +38,7 @@ class _Job:
 class Rebalancer:
     """Sends the workers of one test their users, in the master. Create it during `test_start`."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: MasterRunner) -> None:
         self._runner, self._dispatch = runner, Dispatch(runner, self._on_step)
         self._placement = Placement({user.__name__ for user in runner.user_classes if user.fixed_count})
         self._jobs: dict[str, _Job] = {}

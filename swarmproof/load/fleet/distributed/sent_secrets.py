@@ -18,7 +18,7 @@ import gevent
 from locust import events
 from locust.env import Environment
 from locust.exception import RPCError
-from locust.runners import STATE_MISSING, MasterRunner, WorkerRunner
+from locust.runners import STATE_MISSING, MasterRunner, Runner, WorkerRunner
 
 from swarmproof.core.redaction.sent.collector import SENT, Publish
 from swarmproof.core.redaction.sent.digests import DIGEST_BYTES, MAX_DIGESTS
@@ -91,7 +91,7 @@ def _search_for(cpu_s: float, pause: Callable[[], object]) -> float:
     return used_s
 
 
-def _search_forever(runner: Any) -> None:
+def _search_forever(runner: Runner) -> None:
     busy_s, idle_s, now_s = 0.0, 0.0, monotonic()
     while SENT.is_on:
         gevent.sleep(_ROUND_S)
@@ -119,7 +119,7 @@ class Outbox:
         self._digests += digests
         self._complete_ns = complete_ns
 
-    def listen(self, runner: Any) -> None:
+    def listen(self, runner: Runner) -> None:
         self._runner = runner
         runner.register_message(_MESSAGE, self._on_question)
         hooks = runner.environment.events

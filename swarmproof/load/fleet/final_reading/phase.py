@@ -5,12 +5,14 @@ Under a supervisor it waits before each step until the faults are healed; see `s
 A new process would lack the script's state and repeat its setup, which could delete the data.
 """
 
+from __future__ import annotations
+
 import contextlib
 import logging
 import math
 import time
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 
@@ -22,6 +24,9 @@ from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_r
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+
+if TYPE_CHECKING:
+    from locust.env import Environment
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -40,7 +45,7 @@ class FinalReader:
     #: Whether `close` removes the test's data, so that a supervisor that is told to stop must wait for it.
     cleans_up = False
 
-    def __init__(self, phase: "FinalReadPhase") -> None:
+    def __init__(self, phase: FinalReadPhase) -> None:
         self.phase = phase
 
     @classmethod
@@ -49,7 +54,7 @@ class FinalReader:
         return [cls.__name__]
 
     @classmethod
-    def reads_in(cls, environment: Any) -> bool:
+    def reads_in(cls, environment: Environment) -> bool:
         """Return whether it takes part in the test that this Locust process is about to begin."""
         return bool(cls.declared(environment.user_classes))
 
@@ -76,7 +81,9 @@ READERS: Final[set[type[FinalReader]]] = set()
 class FinalReadPhase:
     """The final reads of one test. Call `begin` before the users start, and `read` when they have stopped."""
 
-    def __init__(self, environment: Any, run: RunDirectory, kinds: Iterable[type[FinalReader]] = READERS) -> None:
+    def __init__(
+        self, environment: Environment, run: RunDirectory, kinds: Iterable[type[FinalReader]] = READERS
+    ) -> None:
         self.environment, self.run = environment, run
         self.load_has_ended = False
         self.is_supervised = is_planned(environment.parsed_options)

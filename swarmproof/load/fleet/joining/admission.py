@@ -21,6 +21,7 @@ from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import filter_worker_messages, refuse_worker
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
+from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.plain_text import printable
@@ -142,7 +143,7 @@ class Admission:
             f"{messages.version_of('swarmproof')} there, and start it with: {self._command}"
         )
         self._refuse(worker, reason)
-        refuse_worker(self._environment.runner, worker, f"the master refused this worker: {reason}")
+        refuse_worker(master_of(self._environment), worker, f"the master refused this worker: {reason}")
 
     def _admit(self, worker: str, *warnings: str) -> Decision:
         self._admitted.add(worker)

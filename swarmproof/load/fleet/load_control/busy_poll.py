@@ -16,6 +16,7 @@ from gevent import get_hub
 from locust import runners
 from locust.env import Environment
 
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runners import set_cpu_usage, set_cpu_warning_threshold
 
 _yield_processor: Callable[[], None] = getattr(os, "sched_yield", lambda: None)
@@ -79,7 +80,7 @@ class BusyPoll:
         before_ns, since_ns = self._last_sample
         self._last_sample = self._idle_ns, monotonic_ns()
         idle = (self._idle_ns - before_ns) / max(1, self._last_sample[1] - since_ns)
-        set_cpu_usage(environment.runner, max(0.0, cpu_usage - 100 * idle))
+        set_cpu_usage(runner_of(environment), max(0.0, cpu_usage - 100 * idle))
         if not self.is_on:  # only now: this measurement may still have covered time before the stop
             set_cpu_warning_threshold(self._warns_from)
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import gevent
 from gevent.lock import Semaphore
-from locust.runners import STATE_CLEANUP
+from locust.runners import STATE_CLEANUP, Runner
 
 from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.locust_adapter.runners import wrap_shutdown
@@ -25,7 +25,7 @@ _POLL_S: Final = 0.01
 class StopFromTask:
     """Wraps `stop` and `quit` of a runner that has users, so that a user's call runs in a separate greenlet."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: Runner) -> None:
         self._runner = runner
         self._one_at_a_time = Semaphore()
         self._stopping: Any = None  # the greenlet that runs the shutdown

@@ -22,6 +22,7 @@ from swarmproof.records.run_directory import RunDirectory
 
 if TYPE_CHECKING:
     from locust.env import Environment
+    from locust.web import WebUI
 
 
 def store_invocation(run: RunDirectory, environment: Environment) -> None:
@@ -59,7 +60,7 @@ def _classes(environment: Environment) -> dict[str, bool]:
     return {name: name in environment.user_classes_by_name for name in available_classes(environment)}
 
 
-def _of_start_form(web_ui: Any) -> Invocation:
+def _of_start_form(web_ui: WebUI) -> Invocation:
     # Only a process with a web UI needs these modules.
     from swarmproof.load.fleet.web.form_fields import form_actions
     from swarmproof.load.fleet.web.form_values import changed_fields

@@ -1,10 +1,12 @@
 """A read-only view of the current run for the web UI. It only caches, so a page opened late misses nothing."""
 
+from __future__ import annotations
+
 import time
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent.lock import RLock
 
@@ -15,6 +17,7 @@ from swarmproof.load.fleet.monitoring.live_charts import LiveCharts
 from swarmproof.load.fleet.monitoring.progress import recent_rate
 from swarmproof.load.fleet.monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
 from swarmproof.records.examples.stored import EXAMPLES_JSONL, PRIVATE_EXAMPLES, Example, ExampleReader
@@ -44,6 +47,9 @@ from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.failures import Failure, failures_from, request_errors
 from swarmproof.report.topics.table import names_with_total
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
+
+if TYPE_CHECKING:
+    from swarmproof.load.fleet.processes.master import Commander
 
 #: Several viewers, the tabs and the exporter ask within the same second; the supervisor is asked once.
 STATUS_FRESH_S: Final = 0.5
@@ -89,7 +95,7 @@ class Status:
 class Live:
     """The current run of a master or local runner, read through its `RunExtension`."""
 
-    def __init__(self, extension: Any) -> None:
+    def __init__(self, extension: Commander) -> None:
         self._extension = extension
         options = extension.environment.parsed_options
         given = own_option(options, "run_dir") if options else ""
@@ -115,7 +121,7 @@ class Live:
     @property
     def state(self) -> str:
         """The state of Locust's runner: ready, spawning, running, cleanup, stopping or stopped."""
-        return str(self._extension.environment.runner.state)
+        return str(runner_of(self._extension.environment).state)
 
     @property
     def page_state(self) -> str:
@@ -172,7 +178,7 @@ class Live:
 
     @property
     def users(self) -> int:
-        return int(self._extension.environment.runner.user_count)
+        return int(runner_of(self._extension.environment).user_count)
 
     @property
     def start_ns(self) -> int:

@@ -14,6 +14,7 @@ from gevent import GreenletExit, Timeout, get_hub, getcurrent
 from locust import FastHttpUser, User
 from locust.clients import ResponseContextManager
 from locust.contrib.fasthttp import ErrorResponse, FastResponse
+from locust.env import Environment
 from locust.exception import CatchResponseError
 from locust.runners import MasterRunner
 from locust.stats import StatsError
@@ -315,7 +316,7 @@ def _on_master_request(**event: Any) -> None:
         note_failure(getcurrent(), time.monotonic_ns())
 
 
-def record_all_requests(environment: Any) -> None:
+def record_all_requests(environment: Environment) -> None:
     """Start recording the requests of other clients."""
     recorder.on_lost_batch = internal_errors.add_and_log
     if isinstance(environment.runner, MasterRunner):

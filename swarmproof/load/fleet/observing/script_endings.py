@@ -1,10 +1,12 @@
 """Records what tells a script that gave up from one that had finished: when it quit, and the errors that it knew of."""
 
+from __future__ import annotations
+
 import contextlib
 import functools
 import logging
 import queue
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.fleet.observing.script_source import is_script_file
 from swarmproof.load.locust_adapter.listeners import ENDINGS
@@ -13,6 +15,9 @@ from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.user_life import note_error
+
+if TYPE_CHECKING:
+    from locust.runners import Runner
 
 #: How iterators, lists and queues say that the test data is used up.
 _EXHAUSTED: Final = (StopIteration, LookupError, queue.Empty)
@@ -32,7 +37,7 @@ def note_quit(handled: BaseException | None) -> None:
             recorder.evidence.note_script_error(f"{type(handled).__name__}: {handled}")
 
 
-def note_iterations(runner: Any) -> None:
+def note_iterations(runner: Runner) -> None:
     """Note whether the `--iterations` of locust-plugins have all run."""
     if getattr(runner, "iteration_target_reached", False):
         recorder.evidence.count_activity(ITERATIONS_DONE, 1)

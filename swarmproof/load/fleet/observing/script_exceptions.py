@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from gevent import get_hub, getcurrent
 from locust import TaskSet, User
+from locust.env import Environment
 
 from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
@@ -195,7 +196,7 @@ def is_users_file(name: str) -> bool:
     return not (name.startswith("<") or _is_our_file(name) or _is_library_file(name))
 
 
-def watch_user_code(environment: Any) -> None:
+def watch_user_code(environment: Environment) -> None:
     """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
     environment.events.user_error.add_listener(on_user_error)
     error_listeners.append(_on_store_error)
@@ -205,7 +206,7 @@ def watch_user_code(environment: Any) -> None:
         _watch_stopping(user_class, environment, seen)
 
 
-def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
+def _watch_stopping(owner: type, environment: Environment, seen: set[type]) -> None:
     """Report exceptions in the `on_stop` of a user class and of its nested task sets."""
     if owner in seen:
         return
@@ -217,7 +218,7 @@ def _watch_stopping(owner: type, environment: Any, seen: set[type]) -> None:
             _watch_stopping(task, environment, seen)
 
 
-def _reporting_errors(environment: Any, method: Callable[..., Any]) -> Callable[..., Any]:
+def _reporting_errors(environment: Environment, method: Callable[..., Any]) -> Callable[..., Any]:
     """Fire `user_error` for exceptions in this method, as Locust does for tasks."""
 
     @functools.wraps(method)

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gevent import GreenletExit
+from locust.env import Environment
 from locust.exception import StopTest, StopUser
 
 from swarmproof.core.units import NS_PER_S
@@ -18,6 +19,7 @@ from swarmproof.load.fleet.observing.pending_checks import has_pending_check
 from swarmproof.load.fleet.observing.script_endings import is_error
 from swarmproof.load.fleet.observing.script_exceptions import is_users
 from swarmproof.load.fleet.observing.script_objects import attribute_of
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
@@ -55,7 +57,7 @@ _MAX_VISIT_ERRORS: Final = 20
 class UserCensus:
     """For each test, call `start`, then `report` before each flush, and `stopping` when the users are told to stop."""
 
-    def __init__(self, environment: Any) -> None:
+    def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._is_installed = self._is_loading = False
         #: Gets the class of each user that ends by itself. It must not block.
@@ -77,7 +79,7 @@ class UserCensus:
             self._is_installed = True
             inherit_state()
             count_tasks(self._list_tasks, note_end)
-            watch_users(self._environment.runner, self._on_asked, self._on_user_start)
+            watch_users(runner_of(self._environment), self._on_asked, self._on_user_start)
         Slot.observer, self._service = _VisitCensus(), ProcessService()
         self._asked = {user_class.__name__: 0 for user_class in self._environment.user_classes}
         self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
@@ -92,11 +94,11 @@ class UserCensus:
 
     def surplus(self) -> Counter[str]:
         """Return how many users Locust still has to stop, by class."""
-        return Counter(self._environment.runner.user_classes_count) - Counter(self._asked)
+        return Counter(runner_of(self._environment).user_classes_count) - Counter(self._asked)
 
     def unnoticed_ends(self) -> Counter[str]:
         """Return how many users have just ended by themselves, so that gevent has not called their links yet."""
-        return (self._running & Counter(self._asked)) - Counter(self._environment.runner.user_classes_count)
+        return (self._running & Counter(self._asked)) - Counter(runner_of(self._environment).user_classes_count)
 
     def report(self) -> Iterator[None]:
         """Pass the counts since the last call to the recorder, in parts (see `time_slices`)."""
@@ -109,7 +111,7 @@ class UserCensus:
     def stopping(self) -> None:
         self._count_users(_this_second() + 1)
         self._service.stop(time.monotonic_ns())
-        for greenlet in self._environment.runner.user_greenlets if self._is_loading else ():
+        for greenlet in runner_of(self._environment).user_greenlets if self._is_loading else ():
             if (life := life_of(greenlet)) and life.tasks == 1 and is_between_tasks(greenlet):
                 recorder.evidence.load.classes[life.class_name].in_first_think_time += 1
             elif life and not life.tasks and is_in_on_start(greenlet):

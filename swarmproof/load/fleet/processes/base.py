@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 import gevent
+from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import WorkerRunner
 
@@ -33,6 +34,7 @@ from swarmproof.load.fleet.observing.pending_checks import PendingChecks
 from swarmproof.load.fleet.observing.script_endings import note_iterations, watch_logged_errors
 from swarmproof.load.fleet.observing.script_exceptions import watch_user_code
 from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import cancel_remaining
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.runners import send_report
@@ -65,14 +67,14 @@ class RunExtension:
     #: False in `swarmproof try`, which prefers a quick start to exact times.
     measures_latency = True
 
-    def __init__(self, environment: Any, loading: Loading | None) -> None:
+    def __init__(self, environment: Environment, loading: Loading | None) -> None:
         self.environment = environment
         self.loading = loading
         #: Identifies this process in the names of its record files.
         self.process_id = _new_process_id()
         self._ticker: Any = None
         self._inspector: Any = None
-        self._blocked = BlockedUsers(environment.runner)
+        self._blocked = BlockedUsers(runner_of(environment))
         self._pending_checks = PendingChecks()
         self._observes_users = False
         self._recorded_run: RunDirectory | None = None
@@ -95,7 +97,7 @@ class RunExtension:
         """Add the listeners to Locust's events."""
         events = self.environment.events
         if self.loading:
-            StopFromTask(self.environment.runner)
+            StopFromTask(runner_of(self.environment))
         else:
             set_listeners_apart(events)
         # This runs first, so that exceptions in other listeners count for the new test and not for the previous one.
@@ -151,7 +153,7 @@ class RunExtension:
             if self.loading:
                 recorder.warming_up = self._is_warming_up
                 note_ignored_http2(self.environment.user_classes)
-                self._blocked = BlockedUsers(self.environment.runner)
+                self._blocked = BlockedUsers(runner_of(self.environment))
                 self._inspector = gevent.spawn(self._inspect_forever)
         self._recorded_run = (recorder.run or getattr(self, "run", None)) if self.is_recording else None
         if run := self._recorded_run:
@@ -173,7 +175,7 @@ class RunExtension:
             self._inspector.kill(block=False)
             self._inspector = None
             at_once(self._blocked.inspect())
-            note_iterations(self.environment.runner)
+            note_iterations(runner_of(self.environment))
             recorder.evidence.users_until_s = self._blocked.users_seen_ns // 1_000_000_000
 
     def _on_test_stop(self, **_: Any) -> None:

@@ -95,7 +95,7 @@ class Commander(RunExtension):
         if SETUPS.declared:
             self.setups = SetupPhase(self.environment, self.timer, self._discard_previous_test)
         if (is_planned(options := options_of(self.environment)) or self.setups) and options.headless:
-            handle_sigterm_in_shape(self.environment.runner, self._interrupt)
+            handle_sigterm_in_shape(runner_of(self.environment), self._interrupt)
         self.environment.events.reset_stats.add_listener(self._on_reset_stats)
         self.environment.events.worker_report.add_listener(self._records.workers.receive)
         self.environment.events.quitting.add_listener(self._on_quitting)

@@ -31,7 +31,7 @@ from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import is_same_directory
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.run_time import before_first_users
-from swarmproof.load.locust_adapter.runners import send_report
+from swarmproof.load.locust_adapter.runners import send_report, worker_of
 from swarmproof.load.own_options import own_option
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta
@@ -58,7 +58,7 @@ class Worker(RunExtension):
         self._receipts = Receipts(environment.runner)
         self._slots = WorkerSlots(environment, self.loading.census)
         self._departure = Departure(environment, self._slots)
-        clock_offsets.attach(environment.runner, lambda: self._process)
+        clock_offsets.attach(runner_of(environment), lambda: self._process)
         runner_of(environment).register_message(RESEND, self._on_resend)
         runner_of(environment).register_message(WARM, self.end_planned_warm_up)
 
@@ -67,7 +67,7 @@ class Worker(RunExtension):
         self.environment.events.report_to_master.add_listener(self._on_report_to_master)
         self.environment.events.quitting.add_listener(self._on_quitting)
         send_to_master(self.environment)
-        before_first_users(self.environment.runner, self._announce_users)
+        before_first_users(worker_of(self.environment), self._announce_users)
 
     def _announce_users(self) -> None:
         if self.is_recording:
@@ -126,9 +126,9 @@ class Worker(RunExtension):
 
     def _send_remaining(self) -> None:
         with contextlib.suppress(RPCError):  # the master then counts this worker as lost
-            send_report(self.environment.runner)
+            send_report(worker_of(self.environment))
             while self._shipper and self._shipper.is_behind:
-                send_report(self.environment.runner)
+                send_report(worker_of(self.environment))
 
     def _tick(self) -> Iterator[None]:
         if self._master_watch.has_died():

@@ -14,9 +14,11 @@ from typing import Any, Final
 
 import gevent
 from gevent import GreenletExit
+from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader
 from swarmproof.load.fleet.observing.listener_errors import listener_errors
 from swarmproof.load.fleet.observing.script_exceptions import place_of
@@ -24,6 +26,7 @@ from swarmproof.load.fleet.setups.registry import SETUPS, SetupCall, SetupError
 from swarmproof.load.fleet.setups.sharing import ValueSender
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.script_output import announce_setup
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.membership.start_gate import gate_starts, skip_test
 from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.locust_adapter.runners import note_unhandled_exception
@@ -44,7 +47,7 @@ _REMIND_EVERY_S: Final = 30
 class SetupPhase:
     """Create it at `init`, if the script has setups. `on_begin` must wait until the previous test is concluded."""
 
-    def __init__(self, environment: Any, timer: RunTimer, on_begin: Callable[[], None]) -> None:
+    def __init__(self, environment: Environment, timer: RunTimer, on_begin: Callable[[], None]) -> None:
         self._environment, self._timer, self._on_begin = environment, timer, on_begin
         options = environment.parsed_options
         #: The directory in which a supervisor follows the status of all tests.
@@ -134,7 +137,7 @@ class SetupPhase:
             self._say(self.status.failure, logging.ERROR)
         self.clean_up()
         if not environment.web_ui:
-            gevent.spawn(environment.runner.quit)
+            gevent.spawn(runner_of(environment).quit)
 
     def _on_stop(self) -> None:
         self._is_ready = False
@@ -233,11 +236,12 @@ class _CleanUp(FinalReader):
         return []
 
     @classmethod
-    def reads_in(cls, environment: Any) -> bool:
+    def reads_in(cls, environment: Environment) -> bool:
         return True
 
     def read(self) -> None:
         pass
 
     def close(self) -> None:
-        self.phase.environment.swarmproof.setups.clean_up_after_test()
+        if setups := COMMANDER.require(self.phase.environment).setups:
+            setups.clean_up_after_test()

@@ -4,13 +4,18 @@ They are attached to each spawn job of a worker until it confirms them. So it ha
 it joins late or a message is lost. They are not among Locust's options, which the web UI shows and every job repeats.
 """
 
+from __future__ import annotations
+
 import secrets
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.locust_adapter.channel.spawn_jobs import before_spawn_jobs, extend_spawn_jobs
 from swarmproof.load.locust_adapter.membership.heartbeats import outwait_blocked_master
 from swarmproof.load.locust_adapter.membership.start_gate import skip_test
+
+if TYPE_CHECKING:
+    from locust.runners import Runner
 
 #: The entry of a spawn job, and the type of the confirmation.
 _VALUES: Final = "swarmproof_setup_values"
@@ -19,7 +24,7 @@ _VALUES: Final = "swarmproof_setup_values"
 class ValueSender:
     """The master's side."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: Runner) -> None:
         self._begin_test()
         SETUPS.before.append(self._begin_test)
         runner.register_message(_VALUES, self._on_confirmed)
@@ -40,7 +45,7 @@ class ValueSender:
 class ValueReceiver:
     """A worker's side."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: Runner) -> None:
         self._runner, self._test = runner, ""
         before_spawn_jobs.append(self._on_job)
         skip_test(runner)  # in case it is told to quit before its first job

@@ -4,14 +4,20 @@ Locust fills its form from the command line whenever the page is loaded. The pos
 from the parsed options, because scripts and load shapes rewrite those.
 """
 
+from __future__ import annotations
+
 import contextlib
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flask import Response, jsonify, request
 from werkzeug.datastructures import ImmutableMultiDict
 
 from swarmproof.core.redaction import HIDDEN, redact_data, redact_known
+from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.locust_adapter.output import edit_template_arguments
+
+if TYPE_CHECKING:
+    from locust.web import WebUI
 
 _EXTENSION: Final = "swarmproof.start_form"
 
@@ -19,7 +25,7 @@ _EXTENSION: Final = "swarmproof.start_form"
 class StartForm:
     """Edits the options that Locust gives to its page. A secret that comes back unchanged gets its real value again."""
 
-    def __init__(self, web_ui: Any) -> None:
+    def __init__(self, web_ui: WebUI) -> None:
         #: The last accepted texts of each field.
         self.posted: dict[str, list[str]] = {}
         #: (field, as shown) -> its real values
@@ -27,10 +33,10 @@ class StartForm:
         #: The options before the first test, when no form has changed them yet.
         self._initial: dict[str, Any] | None = None
         self._environment = web_ui.environment
-        web_ui.app.extensions[_EXTENSION] = self
+        app_of(web_ui).extensions[_EXTENSION] = self
         edit_template_arguments(web_ui, self._update)
-        web_ui.app.before_request(self._restore)
-        web_ui.app.after_request(self._note_reply)
+        app_of(web_ui).before_request(self._restore)
+        app_of(web_ui).after_request(self._note_reply)
 
     def has_lost_secret(self, field: str, text: str) -> bool:
         """Whether the text around a `***` was edited, so that the secret could not be put back."""
@@ -82,9 +88,9 @@ class StartForm:
         return response
 
 
-def changed_fields(web_ui: Any) -> dict[str, list[str]]:
+def changed_fields(web_ui: WebUI) -> dict[str, list[str]]:
     """Return `StartForm.changed` of a web UI."""
-    form: StartForm | None = web_ui.app.extensions.get(_EXTENSION)
+    form: StartForm | None = app_of(web_ui).extensions.get(_EXTENSION)
     return form.changed() if form else {}
 
 

@@ -4,15 +4,22 @@ The password is taken from the environment, SWARMPROOF_WEB_PASSWORD (and SWARMPR
 set): a command line can be read by everybody on the machine. A locustfile with a login of its own keeps it.
 """
 
+from __future__ import annotations
+
 import hmac
 import logging
 import os
 import secrets
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import gevent
 from flask import Blueprint, Response, redirect, request, session, url_for
 from flask_login import UserMixin, login_user  # type: ignore[import-untyped]
+
+from swarmproof.load.locust_adapter.environment.parts import app_of
+
+if TYPE_CHECKING:
+    from locust.web import WebUI
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -29,15 +36,15 @@ class _Person(UserMixin):  # type: ignore[misc]
         self.id = name
 
 
-def install(web_ui: Any, blueprint: Blueprint, base: str) -> None:
+def install(web_ui: WebUI, blueprint: Blueprint, base: str) -> None:
     """Make the login work with the password of the environment; nothing when there is none."""
     password = os.environ.get(PASSWORD_VARIABLE, "").strip()
     name = os.environ.get(USER_VARIABLE, "") or DEFAULT_USER
     if not password:
         return
-    if not web_ui.app.secret_key:
-        web_ui.app.secret_key = secrets.token_hex(32)  # signs the cookie; signed out when the process ends
-    web_ui.app.config["SESSION_COOKIE_SAMESITE"] = "Lax"
+    if not app_of(web_ui).secret_key:
+        app_of(web_ui).secret_key = secrets.token_hex(32)  # signs the cookie; signed out when the process ends
+    app_of(web_ui).config["SESSION_COOKIE_SAMESITE"] = "Lax"
     web_ui.login_manager.user_loader(lambda known: _Person(name) if known == name else None)
     web_ui.auth_args = {**web_ui.auth_args, "username_password_callback": f"{base}/swarmproof/login"}
 
@@ -55,7 +62,7 @@ def install(web_ui: Any, blueprint: Blueprint, base: str) -> None:
         return redirect(url_for("locust.index"))  # type: ignore[return-value]
 
 
-def problem(web_ui: Any) -> str:
+def problem(web_ui: WebUI) -> str:
     """What is missing for --web-login to let anybody in, as a sentence; "" when nothing is."""
     if not web_ui.web_login or web_ui.login_manager.user_callback is not None:
         return ""

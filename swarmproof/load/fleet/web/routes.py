@@ -15,6 +15,7 @@ from flask import Blueprint, Response, has_request_context, jsonify, request
 from gevent.lock import BoundedSemaphore
 from locust.env import Environment
 from locust.html import DEFAULT_BUILD_PATH
+from locust.runners import Runner
 from locust.util.timespan import parse_timespan
 
 from swarmproof.core.yielding import give_way
@@ -30,7 +31,7 @@ from swarmproof.load.fleet.web.start_form import SwarmGate
 from swarmproof.load.fleet.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.fleet.web.view import view
 from swarmproof.load.locust_adapter.default_options import reuse_form_options
-from swarmproof.load.locust_adapter.environment.parts import app_of, web_ui_of
+from swarmproof.load.locust_adapter.environment.parts import app_of, runner_of, web_ui_of
 from swarmproof.load.locust_adapter.html_report import compile_report_once, extend_html_report
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
@@ -126,7 +127,7 @@ def attach(environment: Environment, live: Live) -> None:
         login.install(web_ui, blueprint, base)
     app_of(web_ui).register_blueprint(blueprint)
 
-    _prepare_for_load(app_of(web_ui), environment.runner)
+    _prepare_for_load(app_of(web_ui), runner_of(environment))
     reuse_form_options(lambda: live.is_starting or live.is_loading)
     edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
     SwarmGate(environment, live, StartForm(web_ui)).install()
@@ -158,7 +159,7 @@ def attach(environment: Environment, live: Live) -> None:
         return response
 
 
-def _prepare_for_load(app: Any, runner: Any) -> None:
+def _prepare_for_load(app: Any, runner: Runner) -> None:
     """Do now what the first requests would do, and let our parts of Locust's reports run in slices."""
     form_actions()
     for name in ("locust.html", "locust_tables.html", *_TABLE_ASSETS):

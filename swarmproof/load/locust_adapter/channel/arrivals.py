@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from locust.env import Environment
-from locust.runners import WorkerRunner
+from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter, master_messages
 from swarmproof.load.locust_adapter.patches import Function, around
@@ -30,7 +30,7 @@ def around_connecting(context_of: Callable[[Any], AbstractContextManager[object]
             connect(self)
 
 
-def refuse_worker(master: Any, client_id: str, reason: str) -> None:
+def refuse_worker(master: MasterRunner, client_id: str, reason: str) -> None:
     """Make any version of Locust log `reason`, and begin the heartbeats without which it would ignore `quit`."""
     master.send_message(reason, client_id=client_id)  # a worker logs the type of an unknown message
     master.send_message("ack", client_id=client_id)

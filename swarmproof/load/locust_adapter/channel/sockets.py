@@ -7,7 +7,7 @@ from typing import Any
 
 from locust import argument_parser
 from locust.rpc.zmqrpc import BaseSocket
-from locust.runners import MasterRunner, WorkerRunner
+from locust.runners import MasterRunner, Runner, WorkerRunner
 from locust.util import exception_handler
 
 from swarmproof.load.locust_adapter.patches import Function, around
@@ -45,7 +45,7 @@ def quiet_retries() -> Iterator[None]:
         exception_handler.logger.removeFilter(has_no_traceback)
 
 
-def socket_of(runner: Any) -> Any:
+def socket_of(runner: Runner | None) -> Any:
     """Return the socket of a master or worker, and None for any other runner."""
     if isinstance(runner, MasterRunner):
         return runner.server.socket

@@ -18,6 +18,7 @@ from geventhttpclient.connectionpool import ConnectionPool
 from geventhttpclient.response import HTTPConnectionClosed
 from locust import clients
 from locust.contrib import fasthttp
+from locust.env import Environment
 from locust.exception import StopUser
 from requests import PreparedRequest, RequestException, Response
 from requests import Timeout as RequestsTimeout
@@ -341,7 +342,7 @@ def _wrap_clients() -> None:
         wrap(owner, name, tracking)
 
 
-def track_stock_clients(environment: Any) -> None:
+def track_stock_clients(environment: Environment) -> None:
     """From now on, in this process."""
     StockStream.stats = environment.stats
     _wrap_clients()

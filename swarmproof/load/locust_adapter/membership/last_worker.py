@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from locust.rpc import Message
-from locust.runners import STATE_MISSING
+from locust.runners import STATE_MISSING, MasterRunner
 
 from swarmproof.load.locust_adapter.channel.master_messages import master_messages
 
@@ -12,7 +12,7 @@ from swarmproof.load.locust_adapter.channel.master_messages import master_messag
 class LastWorker:
     """`may_restart` gets the id of a worker that quits, and returns whether the test should wait for a successor."""
 
-    def __init__(self, runner: Any, may_restart: Callable[[str], bool]) -> None:
+    def __init__(self, runner: MasterRunner, may_restart: Callable[[str], bool]) -> None:
         self._runner, self._may_restart = runner, may_restart
         #: The worker that has quit, and that Locust still lists.
         self.node: Any = None

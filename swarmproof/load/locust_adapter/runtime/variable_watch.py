@@ -1,17 +1,12 @@
 """Reports the environment variables that the script looks for and does not find."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Mapping
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from swarmproof.load.locust_adapter.patches import Function, wrap
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 #: They implement `getenv`, `get` and `in`.
 _FORWARDERS: Final = (os.__name__, Mapping.__module__)
@@ -21,9 +16,9 @@ def watch_variables(is_script: Callable[[FrameType], bool], on_missing: Callable
     """Libraries look for many optional variables, so only the script's look-ups count."""
 
     def watched(original: Function) -> Function:
-        def look_up(environment: Environment, name: Any) -> Any:
+        def look_up(variables: object, name: Any) -> Any:
             try:
-                return original(environment, name)
+                return original(variables, name)
             except KeyError:
                 caller = sys._getframe().f_back
                 while caller is not None and caller.f_globals.get("__name__") in _FORWARDERS:

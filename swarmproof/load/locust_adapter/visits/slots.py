@@ -20,6 +20,7 @@ import gevent
 from gevent import GreenletExit, get_hub, getcurrent
 from gevent.pool import Group
 from locust import User
+from locust.env import Environment
 from locust.exception import StopTest, StopUser
 from locust.runners import Runner, locust_exception_handler
 
@@ -87,7 +88,7 @@ class Slot:
 
     observer: VisitObserver | None = None
 
-    def __init__(self, user_class: Any, environment: Any) -> None:
+    def __init__(self, user_class: Any, environment: Environment) -> None:
         self._class, self._environment, self._visitors = user_class, environment, _Visitors()
         #: Locust identifies users by their class. The constructor is not called, because it may connect.
         self.placeholder: Any = object.__new__(user_class)
@@ -221,7 +222,7 @@ class Slot:
                 visitor.greenlet.kill(block=False)
 
 
-def new_user(user_class: Any, environment: Any) -> Any:
+def new_user(user_class: Any, environment: Environment) -> Any:
     """Return a user that is ready for `start`. With fresh sessions it is the placeholder of a slot."""
     if has_fresh_sessions(user_class.__name__):
         return Slot(user_class, environment).placeholder

@@ -7,7 +7,9 @@ name, and those from behind a proxy that changes `Host`.
 from typing import Any, Final
 
 from locust import argument_parser
+from locust.web import WebUI
 
+from swarmproof.load.locust_adapter.environment.parts import app_of
 from swarmproof.load.locust_adapter.parsers import remove_option
 from swarmproof.load.locust_adapter.patches import Function, around
 
@@ -25,8 +27,8 @@ def remove_host_option() -> None:
         remove_option(parser, OPTION)
 
 
-def remove_host_check(web_ui: Any) -> list[str]:
+def remove_host_check(web_ui: WebUI) -> list[str]:
     """Returns the names that it allowed, which a program may have passed to `create_web_ui`."""
-    hooks = web_ui.app.before_request_funcs.get(None, [])
+    hooks = app_of(web_ui).before_request_funcs.get(None, [])
     hooks[:] = [hook for hook in hooks if getattr(hook, "__name__", "") != _HOOK]
     return sorted(getattr(web_ui, "allowed_hosts", ()))

@@ -31,6 +31,7 @@ from swarmproof.workloads.ledger.readers.read_client import (
 from swarmproof.workloads.ledger.readers.read_writes import cooperatively
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 _RECONNECT_S: Final = 0.05
@@ -76,7 +77,7 @@ class _WaitingClient(ReadClient):
     subscribed_ns = 0
     is_logging_in = False
 
-    def __init__(self, environment: Environment, host: str | None, user: Any) -> None:
+    def __init__(self, environment: Environment, host: str | None, user: type[User] | None) -> None:
         super().__init__(environment, host, user)
         self.absences = Absences()
 

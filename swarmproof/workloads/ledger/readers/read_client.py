@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 import gevent
 import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
+from locust import User
 from locust.env import Environment
 
 from swarmproof.core.message import Message, ProblemError
@@ -105,7 +106,7 @@ class ReadClient(requests.Session):
     #: Whether the error of a failed connection includes that of its socket.
     names_causes = False
 
-    def __init__(self, environment: Environment, host: str | None = None, user: Any = None) -> None:
+    def __init__(self, environment: Environment, host: str | None = None, user: type[User] | None = None) -> None:
         super().__init__()
         users = environment.user_classes
         hosts = {str(one).rstrip("/") for one in [host or environment.host] if one}
