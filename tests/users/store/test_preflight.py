@@ -6,15 +6,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from locust import task
+from locust import User, task
 from locust.env import Environment
 
+from swarmproof.protocols.host import Host
+from swarmproof.records.histories.writers import Writer
+from swarmproof.records.run.existing_clusters import REMOVE, ExistingCluster, read_clusters, write_clusters
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores import housekeeping
 from swarmproof.targets.stores.housekeeping import ClusterError, Unreachable
 from swarmproof.targets.stores.store import Standing
-from swarmproof.users.kv.existing import Registration
+from swarmproof.users.kv.existing import Registration, clean_up
 from tests.users.store.small_store import Node, serving
 from tests.users.store.small_user import Small
 
@@ -127,3 +130,13 @@ def test_the_preflight_mentions_unmarked_keys_if_the_script_has_tasks() -> None:
         plain, scripted = (begin(kind, host).clusters[0][0] for kind in (Small, Cart))
     assert (plain.has_script_tasks, scripted.has_script_tasks) == (False, True)
     assert len(scripted.preflight_lines()) == len(plain.preflight_lines()) + 1
+
+
+def test_a_class_without_a_housekeeper_at_the_cleanup_is_a_recorded_problem(tmp_path):
+    run, writer = RunDirectory(tmp_path), Writer("Client", Host("etcd", [("127.0.0.1", 1)], ""), built_in=False)
+    write_clusters(run, [ExistingCluster(writer, "", "0123abcd", REMOVE)])
+    user_class = type("Client", (User,), {"housekeeper": lambda *_: None})
+    clean_up(Environment(user_classes=[user_class]), run)
+    (cluster,) = read_clusters(run)
+    assert cluster.problem
+    assert cluster.removed is None
