@@ -191,6 +191,8 @@ class Evidence:
         self.raised: dict[Place, Raised] = {}
         #: What the machine refused -> how often: "open files".
         self.refused: Counter[str] = Counter()
+        #: The shortages that were counted at a socket. The requests that fail with them are not counted again.
+        self._refused_at_socket: Counter[str] = Counter()
         #: Why users never ran -> how many.
         self.idle: Counter[str] = Counter()
         #: Operations of others' clients, whose replies only they have looked at.
@@ -344,9 +346,19 @@ class Evidence:
     def note_shortage(self, error: BaseException) -> bool:
         """Count an error if this machine's lack of a resource has caused it, and return whether that is so."""
         if shortage := shortage_in(error):
-            self.refused[shortage] += 1
+            if self._refused_at_socket[shortage]:
+                self._refused_at_socket[shortage] -= 1
+            else:
+                self.refused[shortage] += 1
             self.count_activity(SHORTAGES, 1)
         return bool(shortage)
+
+    def note_socket_error(self, error: OSError) -> None:
+        """Count a shortage where it occurs, because a client may report only its text, or another error."""
+        if shortage := _SHORTAGES.get(error.errno or 0):
+            self.refused[shortage] += 1
+            self._refused_at_socket[shortage] += 1
+            self.count_activity(SHORTAGES, 1)
 
     def had_shortage(self, begin_s: float, end_s: float = math.inf) -> bool:
         """Whether the generator may have lacked a resource in this period, to the second."""

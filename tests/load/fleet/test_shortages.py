@@ -79,10 +79,11 @@ def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path) 
 
 
 CONNECTING = """
-import locust, socket, requests
+import locust, contextlib, resource, socket, requests
 from swarmproof.load.connections.dialling import connect_to_any
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
 from swarmproof.records.measurements.evidence import shortage_in
+from swarmproof.records.recorder import recorder
 
 wrap_connects()
 BOTH = [(socket.AF_INET, ("127.0.0.1", 80)), (socket.AF_INET6, ("::1", 80))]
@@ -96,15 +97,28 @@ def attempt():
             print(shortage_in(error))
 
 attempt()
+assert not recorder.evidence.refused
 server, held = socket.create_server(BOTH[0][1]), [socket.socket(), socket.socket()]
 for client in held:
     client.connect(BOTH[0][1])
 attempt()
+
+# A shortage counts once, whether or not its client reports it.
+recorder.evidence = evidence = type(recorder.evidence)()
+for report in (evidence.note_shortage, str):
+    try:
+        socket.socket().connect(BOTH[0][1])
+    except OSError as error:
+        report(error)
+resource.setrlimit(resource.RLIMIT_NOFILE, (3, 3))
+with contextlib.suppress(OSError):
+    socket.socket()
+assert evidence.refused == {"local ports": 2, "open files (ulimit -n)": 1}, evidence.refused
 """
 
 
 @pytest.mark.further
-def test_a_lack_of_ipv6_is_no_shortage_and_hides_none() -> None:
+def test_shortages_are_seen_at_the_socket_and_a_lack_of_ipv6_is_none() -> None:
     require_namespaces()
     setup = "ip link set lo up && ip -6 addr flush lo && echo 40000 40001 >/proc/sys/net/ipv4/ip_local_port_range"
     isolated = ["unshare", "--map-root-user", "--net", "sh", "-c", f'{setup} && exec "$@"', "sh"]

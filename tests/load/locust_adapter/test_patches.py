@@ -25,7 +25,7 @@ WRAPPED = {
     "multiprocessing.pool.MapResult": "_set",
     "configargparse.DefaultConfigFileParser": "parse",
     "configargparse": "already_on_command_line",
-    "gevent._socket3.socket": "connect connect_ex recv recv_into send sendmsg",
+    "gevent._socket3.socket": "__init__ connect connect_ex recv recv_into send sendmsg",
     "gevent.hub.Hub": "handle_error print_exception",
     "gevent.ssl.SSLSocket": "read send write",
     "gevent.subprocess.Popen": "__init__",

@@ -1,1 +1,1 @@
-"""Turns the requests of foreign clients into `CallOutcome`s. Only `connect` is wrapped before somebody subscribes."""
+"""Turns the requests of foreign clients into `CallOutcome`s. Only connecting is wrapped before somebody subscribes."""

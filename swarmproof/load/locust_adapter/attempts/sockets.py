@@ -22,6 +22,7 @@ from swarmproof.load.locust_adapter.connections.tls_sockets import (
 )
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import CallLog, current_log
 from swarmproof.records.tracking.call_outcomes import READING
 
@@ -158,6 +159,8 @@ def _wrap_connect(name: str) -> None:
                 return original(sock, *arguments, **named)
             except OSError as error:
                 if not is_lack_of_ipv6(error.errno, sock.family):
+                    if sock.type == socket.SOCK_STREAM:  # libraries connect datagram sockets to look for a route
+                        recorder.evidence.note_socket_error(error)
                     raise
             raise no_ipv6()  # outside the handler, or its context would count as a shortage
 
@@ -166,9 +169,21 @@ def _wrap_connect(name: str) -> None:
     wrap(gevent.socket.socket, name, connecting)
 
 
+def _opening(original: Function) -> Function:
+    def open_socket(*arguments: Any, **named: Any) -> None:
+        try:
+            original(*arguments, **named)
+        except OSError as error:
+            recorder.evidence.note_socket_error(error)
+            raise
+
+    return open_socket
+
+
 @functools.cache
 def wrap_connects() -> None:
-    """Every run needs these, to tell a lack of IPv6 from one of ports."""
+    """Every run needs these, to notice a lack of ports or files."""
+    wrap(gevent.socket.socket, "__init__", _opening)
     _wrap_connect("connect")
     _wrap_connect("connect_ex")
 
