@@ -3,6 +3,7 @@
 from swarmproof.load.locust_adapter.task_loop import TaskLoop
 from swarmproof.load.timing.open_load import OpenPace
 from swarmproof.load.timing.pace import Pace
+from swarmproof.records.tracking.script_objects import attribute_of
 
 
 class Tasks(TaskLoop):
@@ -11,5 +12,5 @@ class Tasks(TaskLoop):
     pace_class = Pace
 
     def _before_first_task(self) -> None:
-        if isinstance(pace := getattr(self.user, "pace", None), OpenPace):
+        if isinstance(pace := attribute_of(self.user, "pace"), OpenPace):
             pace.wait_for_first_turn()

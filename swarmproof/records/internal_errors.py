@@ -14,14 +14,16 @@ import logging
 import os
 import traceback
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final, NamedTuple, ParamSpec, TypeVar
+
+from swarmproof.records.tracking.exception_state import exception_state
 
 logger = logging.getLogger("swarmproof.fleet")
 
 #: The first few explain the result, and a broken function may fail on every request.
 _MAX_LINES: Final = 20
 _MAX_TEXT_CHARS: Final = 500
-_IS_INTERNAL: Final = "is_internal_error"
 
 _Parameters = ParamSpec("_Parameters")
 _Result = TypeVar("_Result")
@@ -46,7 +48,8 @@ class InternalErrors:
 
     def add(self, error: BaseException) -> None:
         """Record an exception, unless this test has had one from the same line. Never raises."""
-        vars(error)[_IS_INTERNAL] = True
+        with suppress(Exception):  # the accessor may be what has failed
+            exception_state(error).is_internal = True
         line = line_of(error)
         if line in self._lines or len(self._lines) >= _MAX_LINES:
             return
@@ -88,7 +91,7 @@ def message_of(error: BaseException) -> str:
 
 def is_internal(error: BaseException) -> bool:
     """Whether a guard has recorded this exception, so that it must not count as the script's."""
-    return _IS_INTERNAL in vars(error)
+    return exception_state(error).is_internal
 
 
 def bookkeeping(function: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:

@@ -14,6 +14,7 @@ from swarmproof.load.timing.pace import REFUSED_PAUSE_S, Pace, end_wait
 from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.stream_life import StreamLife, never_began
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, GivenUp, Malformed
 from swarmproof.users.grpc.rpc import Rpc
@@ -72,7 +73,7 @@ class LoadAccounts(Accounts):
         current = getcurrent()
         if (lane := self._lanes.get(current) or self._lane_of(current)) is not None:
             return lane.pace.intended()
-        if any(getattr(one, "greenlet", None) is current for one in getattr(current, "args", ())):
+        if any(attribute_of(one, "greenlet") is current for one in getattr(current, "args", ())):
             raise RuntimeError("this stub is on the channel of another user; make each user's stubs in its on_start")
         pace = next(filter(None, map(self._lanes.get, lineage(current))), self._first).pace
         if isinstance(pace, OpenPace):

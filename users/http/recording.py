@@ -20,6 +20,7 @@ from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.users.http.caches import CacheWatch
 from swarmproof.users.http.transport.connecting import add_time
 
@@ -125,7 +126,7 @@ class HttpRecording(Recording):
                 if failure is None:
                     self.breaker.succeeded()
                 else:
-                    self.breaker.failed(getattr(failure, "text", "") or type(failure).__name__)
+                    self.breaker.failed(attribute_of(failure, "text") or type(failure).__name__)
             if failure is not None:
                 self._note_failure(failure)
                 if not isinstance(failure, ConnectionLost | ReplyTimeout):  # a body can break off after any status

@@ -8,14 +8,16 @@ from typing import Any, Final
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.user.users import PytestUser
 
+from swarmproof.records.tracking.script_objects import attribute_of
+
 #: The ways out of a task set.
 _EXITS: Final = frozenset({"interrupt", "InterruptTaskSet", "StopUser"})
 
 
 def task_name(task: Any) -> str:
     """Return a name such as "Customer.buy", for a task or its qualified name."""
-    task = getattr(task, "func", task)  # functools.partial
-    name = task if isinstance(task, str) else str(getattr(task, "__qualname__", type(task).__qualname__))
+    task = attribute_of(task, "func", task)  # functools.partial
+    name = task if isinstance(task, str) else str(attribute_of(task, "__qualname__", type(task).__qualname__))
     return name.rpartition("<locals>.")[2]
 
 

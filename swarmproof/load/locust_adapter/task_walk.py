@@ -17,6 +17,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.task_lists import is_task_set
 from swarmproof.load.locust_adapter.users import enclosing_sets
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
+from swarmproof.records.tracking.script_objects import attribute_of
 
 #: The longest `self.wait()` within a task. Without any, a task that polls would flood the server.
 BRIEF_WAIT_S: Final = 0.1
@@ -222,7 +223,7 @@ class TaskWalk:
             self._is_in_step = False
 
     def _begin(self, holder: type, task: Any) -> None:
-        self.begun.add(key := (holder, getattr(task, "__func__", task)))
+        self.begun.add(key := (holder, attribute_of(task, "__func__", task)))
         self._is_in_step = self.has_task = True
         self._observer.begin_task(self._name(holder, task), task, key)
 
@@ -256,7 +257,7 @@ class TaskWalk:
                     yield task
 
     def _is_due(self, holder: type, task: Any) -> bool:
-        is_new = (holder, getattr(task, "__func__", task)) not in self.begun
+        is_new = (holder, attribute_of(task, "__func__", task)) not in self.begun
         if not is_task_set(task):
             name = self._name(holder, task)
             return is_new and (
@@ -270,8 +271,8 @@ class TaskWalk:
         return any(self._is_due(*pair) for pair in _leaves(task, tasks, entered))
 
     def _name(self, holder: type, task: Any) -> str:
-        task = getattr(task, "func", task)  # functools.partial
-        name = str(getattr(task, "__name__", None) or getattr(task, "name", type(task).__name__))
+        task = attribute_of(task, "func", task)  # functools.partial
+        name = str(attribute_of(task, "__name__", None) or attribute_of(task, "name", type(task).__name__))
         return name if holder is self._user_class else f"{holder.__name__}.{name}"
 
 

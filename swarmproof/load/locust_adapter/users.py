@@ -18,6 +18,7 @@ from requests import RequestException
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.user_life import count_think_time
 
 #: `User.stop` kills a waiting user at once. A running one becomes stopping, and may finish its task.
@@ -178,7 +179,7 @@ def pacing_s(user: Any) -> float:
 
 def _argument_of(factory: str, wait_time: Any) -> float | None:
     """Return the number from which this function of Locust has made `wait_time`. It is in the closure."""
-    if getattr(wait_time, "__qualname__", "").startswith(f"{factory}.<locals>"):
+    if str(attribute_of(wait_time, "__qualname__")).startswith(f"{factory}.<locals>"):
         match [cell.cell_contents for cell in wait_time.__closure__ or ()]:
             case [int() | float() as seconds]:
                 return float(seconds)
@@ -196,7 +197,10 @@ def _paced(locust_sleep: Sleep, pace_class: type[Any]) -> Sleep:
         if seconds > 0:
             count_think_time(seconds)
         user = self.user
-        pace: Any = getattr(user, "pace", None)
+        try:
+            pace: Any = getattr(user, "pace", None)
+        except Exception:  # as `attribute_of`, without a call for each task
+            pace = None
         if not isinstance(pace, pace_class):  # a user class of somebody else's may have a `pace` of its own
             locust_sleep(self, seconds)
         elif type(pace) is not pace_class and pace.wait_for_turn(has_steps_left(self) or _is_called_by_task()):

@@ -53,6 +53,8 @@ from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery, Kind
+from swarmproof.records.tracking.exception_state import exception_state
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import count_request, fail_task, life_of, note_request_name
 
@@ -380,7 +382,7 @@ class Recording:
             elif self.breaker is not None:
                 self.breaker.failed(failure.text, caller)
             self._note_failure(failure)
-            if getattr(failure, "is_overload", False):  # a script's client may pass any exception
+            if attribute_of(failure, "is_overload"):  # a script's client may pass any exception
                 recorder.evidence.note_overload(self.operation(name), return_ns)
             outcome = UNKNOWN if unknown else FAILED
             if self.node and call_ns and not isinstance(failure, ConnectFailed):
@@ -447,7 +449,7 @@ class Recording:
             if isinstance(error, Timeout) and not is_answered:
                 return_ns, failure = end_wait(), ScriptTimeout()
             elif ends_a_user(error):
-                if getattr(error, "was_in_body", False):
+                if exception_state(error).was_in_body:
                     observe_unfinished_body(self.operation(name), monotonic_ns() - call_ns)
                 self.cancelled(name, intended_ns, call_ns=call_ns)
                 return

@@ -21,6 +21,7 @@ from swarmproof.records.examples.exchange import (
 )
 from swarmproof.records.examples.steps import Request
 from swarmproof.records.service.routes import shown_page
+from swarmproof.records.tracking.exception_state import exception_state
 
 _MAX_BYTES: Final = DETAILED_CHARS + MARGIN_BYTES
 #: So many of the pushes that came instead of a reply are shown.
@@ -160,7 +161,7 @@ class Capture:
             reply_matcher=traffic.reply_matcher,
             is_stripped=self.raw.is_stripped,
             lacks_tls=is_unanswered and any(reason in self.raw.error for reason in NOT_TLS_REASONS),
-            is_consequence=self.is_consequence or hasattr(self.raised, "is_in_journal"),
+            is_consequence=self.is_consequence or exception_state(self.raised).is_in_journal,
             is_login=self.is_login,
             is_evidence=self.is_evidence,
             name=safe_text(self.key[1], LINE_CHARS, credentials) if self.diverted_to else "",

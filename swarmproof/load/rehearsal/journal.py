@@ -29,12 +29,15 @@ from swarmproof.load.rehearsal.logins import Logins
 from swarmproof.load.rehearsal.variables import script_frames, values_at
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
+from swarmproof.records.internal_errors import message_of
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.rhythm import overdue_after_ns
 from swarmproof.records.tracking.call_log import current_log
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.lineage import lineage
+from swarmproof.records.tracking.script_objects import attribute_of
 
 #: A step keeps so many requests, then as many failed ones, and always its latest. The same limits its problems.
 _MAX_REQUESTS: Final = 20
@@ -295,7 +298,8 @@ class Journal:
         self, request_type: Any = "", name: Any = "", response: Any = None, exception: Any = None, **event: Any
     ) -> None:
         """The listener of Locust's request event. Readers' clients call it too."""
-        step, is_http, self._last_failure = self.current, hasattr(response, "status_code"), exception
+        step, self._last_failure = self.current, exception
+        is_http = attribute_of(response, "status_code") is not None
         if step.is_muted or (is_observing() and (step is self._background or step.is_optional)):
             return  # the result of a reader in the background appears in its ledger's step
         is_push = getcurrent() is get_hub()
@@ -380,13 +384,13 @@ class Journal:
     def on_exception(self, exception: BaseException, title: str = "", **_: Any) -> None:
         place = place_of(exception, exception.__traceback__)
         self.reported.add((place.exception, place.line))
-        if not vars(exception).get("is_in_journal"):
-            vars(exception)["is_in_journal"] = True
+        if not exception_state(exception).is_in_journal:
+            exception_state(exception).is_in_journal = True
             self.current.add_values(exception)
             frames = [frame for frame, _ in walk_tb(exception.__traceback__)]
             lacks_reply = any(map(is_users, frames)) and not (self.current.captures or self.current.unreported)
             self.current.result.may_need_others |= lacks_reply or any(map(is_synchronizing, frames[-1:]))
-            title = title or ": ".join(filter(None, (place.exception, str(exception))))
+            title = title or ": ".join(filter(None, (place.exception, message_of(exception))))
             self.current.fail("\n".join([title, *reversed(script_lines(walk_tb(exception.__traceback__)))]))
 
     def noting_payloads(self, encode: Callable[..., Any], client: Any = None) -> Callable[..., Any]:

@@ -38,6 +38,7 @@ from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.script_objects import attribute_of
 
 #: After a step has taken this long, the next class starts.
 _HEAD_START_S: Final = 1.0
@@ -131,13 +132,13 @@ class ClassRehearsal:
             self._begin("__init__", is_optional=True)
             (user,) = runner.spawn_users({self._name: 1})
             replace_run(user, lambda: None)
-            if not user.tasks and hasattr(user, "next_payload"):  # it is written for --engine
+            if not user.tasks and attribute_of(user, "next_payload"):  # it is written for --engine
                 user.tasks = [next_payload]
             self.task_names = self._walk.names(user)
             if self._journal.is_partial and not self._walk.remaining(user):
                 return False
             self.is_selected = True
-            if hasattr(user, "separate_client") and (mistake := getattr(user, "mistake", "")):
+            if attribute_of(user, "separate_client") and (mistake := attribute_of(user, "mistake")):
                 self._journal.current.fail(mistake)
                 return False
             self._unrunnable = unrunnable_functions(user)

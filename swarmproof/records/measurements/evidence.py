@@ -25,6 +25,7 @@ from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.routes import Redirects
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import note_failure
+from swarmproof.records.tracking.script_objects import arguments_of, attribute_of
 
 #: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
 KINDS_KEPT: Final = 100
@@ -100,8 +101,9 @@ def causes_of(error: object) -> Iterator[BaseException]:
         if not isinstance(error, BaseException):
             return
         yield error
-        inner = next((part for part in error.args if isinstance(part, BaseException)), None)  # urllib3 wraps so
-        error = error.__cause__ or error.__context__ or inner or getattr(error, "reason", None)
+        # urllib3 wraps an error as an argument, or as `reason`.
+        links = (error.__cause__, error.__context__, *arguments_of(error), attribute_of(error, "reason"))
+        error = next((link for link in links if isinstance(link, BaseException)), None)
 
 
 def shortage_in(error: BaseException | None) -> str:

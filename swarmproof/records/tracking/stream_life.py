@@ -43,7 +43,9 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_RESPONSE
 from swarmproof.records.service.rhythm import overdue_after_ns
 from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.script_objects import arguments_of
 from swarmproof.records.tracking.user_life import life_of
 
 #: Outside a test, request names have no limit. Further ones share the records of this name.
@@ -436,12 +438,12 @@ class StreamLife:
 
 def mark_counted(error: Exception) -> None:
     """A read of a stream raises this for a request that counts as failed, so it is no mistake of the script."""
-    vars(error)["is_counted_failure"] = True
+    exception_state(error).is_counted_failure = True
 
 
 def is_counted(error: BaseException) -> bool:
     """Whether `mark_counted` was called for this exception, or for one that a library has wrapped in it."""
-    return any(getattr(part, "is_counted_failure", False) is True for part in (error, *error.args))
+    return any(exception_state(part).is_counted_failure for part in (error, *arguments_of(error)))
 
 
 def fails_block(manual_result: object, error: object, raised: BaseException | None) -> bool:

@@ -17,6 +17,7 @@ from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import script_lines
 from swarmproof.load.rehearsal.variables import script_frames
 from swarmproof.records.examples.exchange import safe_line
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.setups.client import SetupClient
 
 if TYPE_CHECKING:
@@ -93,7 +94,7 @@ class FunctionCall:
 
     def explain(self, error: BaseException, *, has_bodies: bool) -> str:
         raw = None if isinstance(error, SetupError) else self._client.exchange
-        if hasattr(response := getattr(error, "response", None), "status_code"):
+        if attribute_of(response := attribute_of(error, "response"), "status_code") is not None:
             raw = RawExchange("", "", response)
         credentials = raw.credentials() if raw else None
         texts = [_title(error), *script_lines(reversed(script_frames(error)))]

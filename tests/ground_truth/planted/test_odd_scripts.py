@@ -6,8 +6,13 @@ from swarmproof.records.run.observations import read_observations
 from tests.support.real_runs import real_run
 
 SCRIPT = """
+import json
 import os
+import pickle
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from multiprocessing.pool import ThreadPool
+import gevent
 from locust import User, task
 from swarmproof import Load
 
@@ -27,7 +32,7 @@ class Base(User):
 
     def call(self):
         self.environment.events.request.fire(
-            request_type="SOAP", name="stock", response_time=1, response_length=0, response=Strict()
+            request_type="SOAP", name="stock", response_time=1, response_length=0, response=Strict(), context=Strict()
         )
 
 class StrictClient(Base):
@@ -52,7 +57,62 @@ class Pooled(Base):
                 pool.map(int, ["a", "b"])
             except ValueError:
                 pass
+
+class StrictWait(Strict):
+    def __call__(self):
+        return 0.001
+
+class StrictUser(Strict, User):
+    load, call, wait_time = Base.load, Base.call, StrictWait()
+
+    @task
+    def read(self):
+        self.call()
+        assert not IS_WRONG
+
+class StrictJob(Strict):
+    def __call__(self):
+        gevent.sleep(60)
+
+class Visitor(Base):
+    load = Load(users=1, iterations=2, fresh_session=True)
+
+    @task
+    def read(self):
+        gevent.spawn(StrictJob())
+        self.call()
+        assert not IS_WRONG
+
+@dataclass(frozen=True)
+class Frozen(AssertionError):
+    args: int = 0
+
+class Locked(AssertionError):
+    __slots__ = ()
+    __hash__ = None
+
+    def __getattr__(self, name):
+        raise AttributeError(name) if name.startswith("__") else KeyError(name)
+
+    def __setattr__(self, name, value):
+        raise KeyError(name)
+
+def throw(error):
+    raise error
+
+class OddErrors(Base):
+    kinds = [Frozen, Locked]
+
+    @task
+    def read(self):
+        self.call()
+        with ThreadPoolExecutor(1) as pool:
+            fetched = pool.submit(throw, Locked()).exception()
+        assert json.dumps(vars(fetched)) == "{}" and type(pickle.loads(pickle.dumps(fetched))) is Locked
+        if IS_WRONG:
+            raise self.kinds.pop()()
 """
+TASKS = ["StrictClient.read", "Surrogate.read", "check", "StrictUser.read", "Visitor.read", "OddErrors.read"]
 
 
 @pytest.mark.further
@@ -72,6 +132,6 @@ def assert_counted(tmp_path, is_wrong, *, workers):
     result = real_run(tmp_path, "script.py", "--tolerate", "lag", "--threshold", "fail_ratio < 1%", **options)
     assert "UnicodeEncodeError" not in result.console
     errors = result.directory.read_json("run.json")["load"].get("user_errors", [])
-    tasks = ["StrictClient.read", "Surrogate.read", "check"] if is_wrong else []
-    assert {(error["task"], error["is_check"], error["count"]) for error in errors} == {(one, True, 2) for one in tasks}
-    assert (result.returncode, result.fields.total.count, read_observations(result.directory)) == (is_wrong, 6, [])
+    counted = [(error["task"], error["is_check"]) for error in errors for _ in range(error["count"])]
+    assert sorted(counted) == sorted((task, True) for task in 2 * TASKS if is_wrong)
+    assert (result.returncode, result.fields.total.count, read_observations(result.directory)) == (is_wrong, 12, [])

@@ -44,6 +44,8 @@ from swarmproof.load.locust_adapter.runtime.exceptions import (
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.records.internal_errors import internal_errors, is_internal
 from swarmproof.records.measurements.evidence import Place
+from swarmproof.records.tracking.exception_state import exception_state
+from swarmproof.records.tracking.script_objects import attribute_of
 
 #: Exceptions that wait to be fetched. Each keeps its frames alive; beyond this number the oldest is counted.
 _MAX_PENDING: Final = 2_000
@@ -70,7 +72,7 @@ class _Failure:
 
     @property
     def is_handled(self) -> bool:
-        if self.error.__traceback__ is not self.tb or "is_seen" in vars(self.error):
+        if self.error.__traceback__ is not self.tb or exception_state(self.error).is_seen:
             return True
         # asyncio notes whether a task's exception was fetched, and reports it itself when the task is collected.
         return self.is_task and not getattr(self.holder(), "_log_traceback", False)
@@ -118,8 +120,8 @@ class BackgroundErrors:
         if len(self._pending) > _MAX_PENDING:
             self._hub.loop.run_callback_threadsafe(self._trim)
         if is_internal(error):
-            vars(error)["is_seen"] = True
-        failure.loss_s, failure.is_task = second_of_loss(), hasattr(holder, "_log_traceback")
+            exception_state(error).is_seen = True
+        failure.loss_s, failure.is_task = second_of_loss(), attribute_of(holder, "_log_traceback") is not None
         failure.is_spawned_by_script, failure.lacks_setup = _by_script(holder), lacked_setup()
 
     def count_abandoned(self) -> None:
@@ -144,7 +146,7 @@ class BackgroundErrors:
         for failure in self._pending.copy():
             delay_s = self._fetched_after_s.get(failure.place)
             if delay_s is not None and now_s - failure.at_s <= delay_s + _SLACK_S:
-                vars(failure.error)["is_seen"] = True
+                exception_state(failure.error).is_seen = True
 
     def count_all(self) -> None:
         """At the end of a test: count every exception that has not been fetched."""
@@ -167,7 +169,7 @@ class BackgroundErrors:
             and (one.is_spawned_by_script or any(is_users(frame) for frame, _ in traceback.walk_tb(one.tb)))
         ]
         for error in errors:
-            vars(error)["is_seen"] = True
+            exception_state(error).is_seen = True
         return min(errors, key=lambda error: not isinstance(error, AssertionError), default=None)
 
     def _trim(self, kept: int = _MAX_PENDING) -> None:
@@ -187,14 +189,14 @@ def _package(frame: FrameType) -> str:
 
 def _by_script(greenlet: Any) -> bool:
     """Whether the script started this greenlet, as in `pool.spawn(self.client.get, url)`."""
-    frame = getattr(greenlet, "spawning_stack", None)
+    frame = attribute_of(greenlet, "spawning_stack")
     while frame is not None and "/gevent/" in with_slashes(frame.f_code.co_filename):
         frame = frame.f_back
     return frame is not None and is_users_file(frame.f_code.co_filename)  # gevent's copies of frames have no globals
 
 
 def _count(failure: _Failure) -> None:
-    vars(failure.error)["is_seen"] = True
+    exception_state(failure.error).is_seen = True
     raised = ScriptException.of(failure.error)
     if attempt(lambda: _classify(raised, failure), True):
         listener_errors.record(raised.add_to)
@@ -233,7 +235,7 @@ def _has_frame(tb: TracebackType | None, matches: Callable[[FrameType], bool]) -
 @guarded
 def _note_fetched(error: BaseException, caller: FrameType) -> None:
     if _package(caller) not in _RUNNERS and not is_ours(caller):
-        vars(error)["is_seen"] = True
+        exception_state(error).is_seen = True
 
 
 background_errors: Final = BackgroundErrors()

@@ -14,7 +14,6 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.load.fleet.observing import script_objects
 from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
@@ -28,6 +27,7 @@ from swarmproof.records.measurements.evidence import (
     USERS_STARTED,
 )
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking import script_objects
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import lineage
 from swarmproof.records.tracking.stream_life import open_streams

@@ -17,7 +17,6 @@ from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_random
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
-from swarmproof.load.fleet.observing.script_objects import attribute_of, text_of
 from swarmproof.load.locust_adapter.frames import response_of_event
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
@@ -34,6 +33,7 @@ from swarmproof.records.examples.exchange import (
     safe_line,
     safe_text,
 )
+from swarmproof.records.tracking.script_objects import attribute_of, text_of
 
 #: The length of each body with `is_detailed`.
 DETAILED_CHARS: Final = 20_000

@@ -27,7 +27,6 @@ from swarmproof.load.fleet.observing.blocked_users import note_activity
 from swarmproof.load.fleet.observing.exchanges import QuotedCredentials
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import mark_failure_reported
-from swarmproof.load.fleet.observing.script_objects import attribute_of, text_of
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
@@ -43,6 +42,7 @@ from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import note_failure
+from swarmproof.records.tracking.script_objects import attribute_of, text_of
 from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import (
     UserLife,

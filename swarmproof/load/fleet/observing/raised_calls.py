@@ -16,6 +16,8 @@ from typing import Final
 
 from swarmproof.records.measurements.evidence import CallFailure, causes_of, shortage_in
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.exception_state import exception_state
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.stream_life import is_counted
 
 _NETWORK_ERRORS: Final = (ConnectionError, TimeoutError, socket.gaierror, ssl.SSLError, HTTPException)
@@ -31,7 +33,7 @@ def mark_failure_reported(reported: object) -> None:
     """Note that a failed request stands for this error, and for the one being handled, which may be raised again."""
     for error in (reported, sys.exception()):
         if isinstance(error, Exception):
-            vars(error)["has_failed_request"] = True
+            exception_state(error).has_failed_request = True
 
 
 def unreported_failure(error: BaseException, *, follows_failure: bool) -> CallFailure | None:
@@ -70,7 +72,7 @@ def _causes_in_last_call(error: BaseException) -> Iterator[BaseException]:
 
 
 def _has_failed_request(error: BaseException) -> bool:
-    return is_counted(error) or "has_failed_request" in vars(error)
+    return is_counted(error) or exception_state(error).has_failed_request
 
 
 def _is_network_error(error: BaseException) -> bool:
@@ -79,7 +81,7 @@ def _is_network_error(error: BaseException) -> bool:
 
 def _is_client_error(causes: list[BaseException]) -> bool:
     """Whether a network library gave up without a response. An end of file, or a driver in C, leaves no OSError."""
-    if any(getattr(cause, "response", None) is not None for cause in causes):
+    if any(attribute_of(cause, "response") is not None for cause in causes):
         return False
     root = causes[-1]
     name = _package(type(root).__module__)

@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.own_options import is_planned
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.targets.runtime.lost_output import write_or_drop
 
 if TYPE_CHECKING:
@@ -49,7 +50,9 @@ class RepeatedTracebacks:
         if error is None or tb is None or wants_details():
             return True
         # Locust logs an exception of `on_start`, and then lets it end the greenlet.
-        return not vars(error).pop("is_logged", False) and self._is_first(place_of(error, tb))
+        state = exception_state(error)
+        was_logged, state.is_logged = state.is_logged, False
+        return not was_logged and self._is_first(place_of(error, tb))
 
     def _passes(self, record: logging.LogRecord) -> bool:
         error = record.exc_info[1] if record.exc_info else None
@@ -57,7 +60,7 @@ class RepeatedTracebacks:
             error = error or sys.exception()  # Locust formats them itself
         if error is None or error.__traceback__ is None or wants_details():
             return True
-        vars(error)["is_logged"] = True
+        exception_state(error).is_logged = True
         return self._is_first(place_of(error, error.__traceback__))
 
     def _is_first(self, place: Place) -> bool:

@@ -12,6 +12,7 @@ from swarmproof.load.fleet.observing.script_source import is_script_file
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.logs import observe_log_records
+from swarmproof.records.internal_errors import message_of
 from swarmproof.records.measurements.evidence import ITERATIONS_DONE, QUITS
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.user_life import note_error
@@ -33,8 +34,8 @@ def note_quit(handled: BaseException | None) -> None:
     """The script asks to end the load, while it handles this exception."""
     if _is_loading():
         recorder.evidence.count_activity(QUITS, 1)
-        if is_error(handled):
-            recorder.evidence.note_script_error(f"{type(handled).__name__}: {handled}")
+        if handled is not None and is_error(handled):
+            recorder.evidence.note_script_error(f"{type(handled).__name__}: {message_of(handled)}")
 
 
 def note_iterations(runner: Runner) -> None:

@@ -22,7 +22,6 @@ from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import note_unreported_shortage, unreported_failure
-from swarmproof.load.fleet.observing.script_objects import attribute_of, ready_ns
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.users import wrap_script_method
@@ -30,9 +29,11 @@ from swarmproof.load.own_options import own_option
 from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
 from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import last_failure_ns, note_failure
+from swarmproof.records.tracking.script_objects import attribute_of, ready_ns
 from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.tracking.user_life import count_raised_call, life_of
 from swarmproof.records.workloads import SPECS
@@ -74,7 +75,7 @@ def on_user_error(user_instance: Any = None, exception: Any = None, tb: Any = No
     """Count an exception from Locust's `user_error` event, unless Locust uses it for control flow."""
     if not isinstance(exception, Exception) or isinstance(exception, ENDINGS):
         return
-    vars(exception)["is_seen"] = True  # it may go on to end its greenlet
+    exception_state(exception).is_seen = True  # it may go on to end its greenlet
     raised = ScriptException.of(exception)
     if not attempt(lambda: _classify(raised, user_instance, exception, tb), True):
         return
@@ -228,8 +229,8 @@ def _reporting_errors(environment: Environment, method: Callable[..., Any]) -> C
         except ENDINGS:
             raise
         except Exception as error:
-            if "is_reported" not in vars(error):  # by the same method of a base class
-                vars(error)["is_reported"] = True
+            if not exception_state(error).is_reported:  # by the same method of a base class
+                exception_state(error).is_reported = True
                 environment.events.user_error.fire(user_instance=self, exception=error, tb=error.__traceback__)
             raise
 

@@ -18,7 +18,6 @@ from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.observing.pending_checks import has_pending_check
 from swarmproof.load.fleet.observing.script_endings import is_error
 from swarmproof.load.fleet.observing.script_exceptions import is_users
-from swarmproof.load.fleet.observing.script_objects import attribute_of
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_in_on_start
 from swarmproof.load.locust_adapter.runners import watch_users
@@ -48,6 +47,7 @@ from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.idle_users import count_if_idle, idleness_of
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.user_life import UserLife, life_of
 
 #: A logged message can differ for each visit, so only this many are kept.

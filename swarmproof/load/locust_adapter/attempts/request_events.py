@@ -11,6 +11,7 @@ from swarmproof.protocols.grpc import is_standard_read
 from swarmproof.records.recorder import Recorded
 from swarmproof.records.tracking.call_log import CallLog, current_log, log_for, split_url
 from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.script_objects import attribute_of
 
 #: A longer response time is not believed.
 _MAX_RESPONSE_MS: Final = 86_400_000
@@ -24,7 +25,7 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
     if isinstance(details.get("start_time"), Recorded) and (method == GRPC or not log.in_block):
         return  # our own client has reported the call
     log.drop_unobserved()
-    status, took_ms = getattr(details.get("response"), "status_code", None), details.get("response_time", 0)
+    status, took_ms = attribute_of(details.get("response"), "status_code"), details.get("response_time", 0)
     call = log.last if log.last and not log.last.is_reported else None
     if call is None or (status is None and call.request_type != method):
         is_timed = isinstance(took_ms, Real) and 0 <= float(took_ms) < _MAX_RESPONSE_MS

@@ -10,6 +10,7 @@ from gevent import getcurrent
 from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.user_life import count_late_failure, life_of
 
 #: No server gives up on an idle connection sooner than this.
@@ -48,7 +49,7 @@ def observe_resend(operation: str, why: str) -> None:
 def note_unfinished_body() -> None:
     """Mark the exception that is ending a request, for `Recording.interrupted`: its response had begun."""
     if (error := sys.exception()) is not None:
-        vars(error)["was_in_body"] = True
+        exception_state(error).was_in_body = True
 
 
 def observe_unfinished_body(operation: str, waited_ns: int) -> None:

@@ -41,6 +41,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.stream_life import leave_all, never_began
@@ -97,7 +98,7 @@ def last_request_ns(user: Any) -> int:
     """When the last request of a user's HTTP client ended, whether it was reported or not; 0 without such a request."""
     client = vars(user).get("client")
     is_stock = isinstance(client, clients.HttpSession | fasthttp.FastHttpSession)
-    return getattr(client, "_idle_since_ns", 0) if is_stock else 0
+    return vars(client).get("_idle_since_ns", 0) if is_stock else 0
 
 
 def cancel_remaining() -> None:
@@ -196,8 +197,12 @@ def _tracking_release(release: Callable[..., Any]) -> Callable[..., Any]:
     def tracked(self: Any, sock: Any) -> Any:
         try:
             error, request = sys.exception(), _in_flight.get(getcurrent())
-            if request is not None and isinstance(error, HTTPConnectionClosed) and not hasattr(error, "is_noted"):
-                vars(error)["is_noted"] = True
+            if (
+                request is not None
+                and isinstance(error, HTTPConnectionClosed)
+                and not exception_state(error).is_attempt_noted
+            ):
+                exception_state(error).is_attempt_noted = True
                 idle_ns = request.call_ns - getattr(request.session, "_idle_since_ns", request.call_ns)
                 is_idle = was_closed_while_idle(
                     sock, idle_ns, is_reset=isinstance(error.__context__, ConnectionResetError)
@@ -263,7 +268,7 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
                 elif isinstance(error, StopUser) and _has_failed(self):
                     _record(self, FAILED)
                 else:
-                    vars(error).setdefault("unreported_responses", []).append(self)
+                    exception_state(error).unreported_responses += (self,)
         except Exception as internal:
             internal_errors.add_and_log(internal)
             raise
@@ -280,7 +285,9 @@ def _on_user_error(exception: Any = None, **_: Any) -> None:
 def record_unreported(exception: Any) -> bool | None:
     """Record the requests whose `with` blocks this exception left. Returns whether the last had failed by itself."""
     has_failed = None
-    for response in getattr(exception, "__dict__", {}).pop("unreported_responses", ()):
+    state = exception_state(exception)
+    responses, state.unreported_responses = state.unreported_responses, ()
+    for response in responses:
         _record(response, FAILED)
         has_failed = _has_failed(response)
     return has_failed

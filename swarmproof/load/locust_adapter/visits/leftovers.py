@@ -5,6 +5,7 @@ import functools
 import logging
 import sys
 from collections.abc import Callable, Iterator
+from types import FunctionType
 from typing import Any, Final
 
 import gevent
@@ -17,6 +18,7 @@ from locust.user.users import PytestUser
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import set_task_set
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.script_objects import attribute_of
 
 logger = logging.getLogger(__name__)
 
@@ -84,8 +86,9 @@ def _captured_by(greenlet: Any) -> Iterator[Any]:
     if isinstance(function, functools.partial):
         yield from (*function.args, *function.keywords.values())
         function = function.func
-    yield getattr(function, "__self__", None)
-    for cell in getattr(function, "__closure__", None) or ():
+    yield attribute_of(function, "__self__")
+    function = attribute_of(function, "__func__", function)
+    for cell in (function.__closure__ or ()) if isinstance(function, FunctionType) else ():
         with contextlib.suppress(ValueError):  # it has no value yet
             yield cell.cell_contents
 

@@ -20,6 +20,7 @@ from swarmproof.load.fleet.observing.observers import is_spared, observing
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
 from swarmproof.records.run.faults import NETWORK_KINDS, FaultRecord
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.ledger.readers.read_client import (
     CONNECT_S,
     BrokenReader,
@@ -196,7 +197,8 @@ class Listener:
                     self._client.note_subscription()
                     self._received.append(value)
             except Exception as raised:
-                is_call = isinstance(raised, RequestFailure) or hasattr(raised, "trailing_metadata")  # an RpcError
+                is_rpc_error = attribute_of(raised, "trailing_metadata") is not None
+                is_call = isinstance(raised, RequestFailure) or is_rpc_error
                 error = self._client.error or raised if is_call else raised
                 is_denied = isinstance(error, ReadError) and 400 <= error.status < 500
                 is_cut = isinstance(error, OSError | EOFError | ReadError) or "Closed" in type(error).__name__

@@ -23,6 +23,7 @@ from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
+from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import (
     STALL_S,
@@ -259,7 +260,7 @@ class Reader:
         has_values, (argument,) = self.ledger.has_values, self.ledger.readers
         if has_values and isinstance(result, Mapping):
             result = result.items()
-        is_response = hasattr(result, "status_code")
+        is_response = attribute_of(result, "status_code") is not None
         if is_response or isinstance(result, str | bytes | Mapping) or not isinstance(result, Iterable):
             _require_success(client)
             raise BrokenReader(f"{argument}= returned {_kind(result)}", next_step=_PAIRS if has_values else _EXAMPLE)

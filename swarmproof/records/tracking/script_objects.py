@@ -4,12 +4,18 @@ from collections.abc import Callable
 from typing import Any
 
 
-def attribute_of(owner: object, name: str) -> Any:
-    """Return an attribute, or None if it cannot be read."""
+def attribute_of(owner: object, name: str, default: object = None) -> Any:
+    """Return an attribute, or `default` if it cannot be read."""
     try:
-        return getattr(owner, name, None)
+        return getattr(owner, name, default)
     except Exception:
-        return None
+        return default
+
+
+def arguments_of(error: BaseException) -> tuple[object, ...]:
+    """Return an exception's `args`, unless its class uses that name for something else."""
+    arguments = attribute_of(error, "args")
+    return arguments if type(arguments) is tuple else ()
 
 
 def text_of(value: object, convert: Callable[[Any], str] = repr) -> str:
