@@ -101,9 +101,12 @@ def causes_of(error: object) -> Iterator[BaseException]:
         if not isinstance(error, BaseException):
             return
         yield error
-        # urllib3 wraps an error as an argument, or as `reason`.
-        links = (error.__cause__, error.__context__, *arguments_of(error), attribute_of(error, "reason"))
-        error = next((link for link in links if isinstance(link, BaseException)), None)
+        for link in (error.__cause__, error.__context__, *arguments_of(error)):  # urllib3 wraps it as an argument
+            if link is not None and isinstance(link, BaseException):
+                error = link
+                break
+        else:
+            error = attribute_of(error, "reason")
 
 
 def shortage_in(error: BaseException | None) -> str:
