@@ -299,6 +299,7 @@ class Client(BaseClient):
             return None
         call, reply = _NOT_SENT, None
         first_call_ns = busy = 0
+        recording.control.sent += 1
         try:
             while True:
                 if not connection.is_ready:
@@ -352,7 +353,9 @@ class Client(BaseClient):
             raise
         call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns or monotonic_ns()
         pace.returned(return_ns)
-        if not isinstance(failure, WrongNode):  # a redirected request counts where it ends
+        if isinstance(failure, WrongNode):  # a redirected request counts where it ends
+            recording.control.sent -= 1
+        else:
             failure.sent, failure.request_id = request, call.request_id if call_ns else None
             if reply is not None:
                 failure.received = reply
@@ -423,6 +426,7 @@ class Client(BaseClient):
             self.last_failure = ConnectFailed(_BREAKER_OPEN)
             return False
         failure: RequestFailure | None = None
+        recording.control.sent += 1
         try:
             if not connection.is_ready and not self.connector.is_in_push:
                 is_connected, began_ns = self.connector.is_prepared, monotonic_ns()

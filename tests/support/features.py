@@ -29,6 +29,10 @@ FEATURES = {
         "ground_truth/planted/test_odd_scripts.py::test_every_failed_assert_is_counted",
         "ground_truth/planted/test_planted_errors.py::test_a_sample_of_planted_errors[locust-3]",
     ),
+    "counts that must agree": (
+        "ground_truth/planted/test_balance.py::test_the_counts_of_a_healthy_run_are_those_of_the_server[locust-0]",
+        "ground_truth/planted/test_balance.py::test_a_dropped_record_is_no_pass[all]",
+    ),
     "waits for a connection": (
         "load/timing/test_connection_waits.py::test_each_wait_counts_once_in_the_request_that_it_delayed[True-0]",
         "load/timing/test_connection_waits.py::test_visits_that_are_stopped_while_they_connect_count_in_an_unnamed_limit",

@@ -92,6 +92,7 @@ class F00DClient(Client):
             return False
         self._first_call_ns = self._call.return_ns = self._attempts_made = 0
         self._first_failure: RequestFailure | None = None
+        self.recording.control.sent += 1
         self._started_ns = monotonic_ns()
         failure: RequestFailure | None = None
         try:

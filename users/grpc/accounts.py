@@ -108,6 +108,7 @@ class LoadAccounts(Accounts):
             if rpc.observer is not None:
                 rpc.observer.on_end(rpc)
             return
+        recording.control.sent += 1
         try:
             rpc.run()
         finally:

@@ -10,6 +10,7 @@ from locust.exception import CatchResponseError, LocustError, ResponseError, Sto
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
 from swarmproof.records.tracking.stream_life import StreamLife
@@ -156,7 +157,11 @@ class CaughtResponse:
         return self._full_report().meta(self)
 
     def __enter__(self) -> Any:
-        self._entered = True
+        if not self._entered:  # however the block ends, it reports the request
+            self._entered = True
+            control_counts.withheld -= 1
+            if self.error is not None:
+                control_counts.withheld_errors -= 1
         return self
 
     def _failure(self) -> Exception | None:

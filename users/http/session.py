@@ -17,6 +17,7 @@ from swarmproof.load.locust_adapter.http_clients.diversions import destination_o
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
@@ -175,6 +176,7 @@ class FastHttpSession(SessionState):
             refused = self._without_answer(Trip(template, body), RequestFailure(_BREAKER_OPEN))
             return self._tell(Manner(None, name, catch_response, context), (0, 0, 0), refused)
 
+        recording.control.sent += 1
         address = template.address
         server = self._home if address is self._home_address or address is None else self._pool.to(address)
         free, connection = server.free, None
@@ -227,7 +229,11 @@ class FastHttpSession(SessionState):
                     if log is not None:
                         note_response(log, before, response, catch_response, stream)
                     if (log is not None or not head.is_plain) and self.departures is not None:
-                        self.departures.give_way()  # a plain exchange has too little code to gain from it
+                        try:
+                            self.departures.give_way()  # a plain exchange has too little code to gain from it
+                        except BaseException as error:  # its user is stopped
+                            recording.raised(name, (intended_ns, call_ns, return_ns), error, is_answered=True)
+                            raise
                     pace.returned(return_ns, greenlet := getcurrent())
                     keep = LATEST_REPLY.keep  # calling a slot like a method is slower
                     keep((greenlet, method, name, call_ns, response))
@@ -238,6 +244,7 @@ class FastHttpSession(SessionState):
                             return response
                     elif not context and recording.listeners == recording.locust_alone:
                         response.unreported = recording, name, intended_ns, call_ns, return_ns, len(content), self.user
+                        control_counts.withheld += 1
                         return response
                     manner = Manner(recording, name, catch_response, context)
                     return self._tell(manner, (intended_ns, call_ns, return_ns), response)
@@ -341,6 +348,9 @@ class FastHttpSession(SessionState):
         """Record the request and return its response. With `catch_response`, it is recorded when its block ends."""
         recording, name, is_caught, context, _ = manner
         caught: Any = response
+        if is_caught:
+            control_counts.withheld += 1
+            control_counts.withheld_errors += response.error is not None
         if recording:
             kept = None if response.is_streamed else response
             LATEST_REPLY.keep((getcurrent(), recording.request_type, name, times[1], kept))

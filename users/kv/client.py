@@ -277,6 +277,7 @@ class KvClient(BaseClient):
             )
         attempts = Attempts(anywhere)
         attempts.read_as = (self.recording, name) if op == GET else None
+        self.recording.control.sent += 1
         try:
             reply = self._try(op, partial(self._attempt, request), attempts, intended_ns)
         except BaseException as error:  # stopped: the history keeps it open, which is `info`

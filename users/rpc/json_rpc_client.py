@@ -84,6 +84,7 @@ class JsonCallClient(MethodClient):
             name = method
         pace = self.pace
         intended_ns = pace.intended()
+        self.recording.control.sent += 1
         call.call_ns = call.return_ns = 0
         try:
             reply = connection.exchange(request_id, _frame(FIN_TEXT, text), call)

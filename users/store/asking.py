@@ -86,6 +86,7 @@ class AskingClient(KvClient):
             identity = log.invoke(self._number, model, what, key, value, node=number, final=where.get("final", False))
         attempts = Attempts(node is not None or where.get("anywhere", False))
         attempts.read_as = (recording, what) if reads else None
+        recording.control.sent += 1
         try:
             if node is not None:
                 reply = self._ask_once(question, node, attempts)

@@ -103,7 +103,8 @@ KINDS: Final[dict[str, Kind]] = {
         remedy="start every worker with `swarmproof worker HOST[:PORT]`",
         names_subjects=True,
         causes=_UNANSWERED
-        | {kinds.NOTHING_EXAMINED, "targets", kinds.FAULTS, kinds.THRESHOLDS, kinds.GENERATOR_TROUBLE},
+        | {kinds.NOTHING_EXAMINED, "targets", kinds.FAULTS, kinds.THRESHOLDS, kinds.GENERATOR_TROUBLE}
+        | {kinds.COUNTS_DIFFER},
     ),
     kinds.UNRUNNABLE_TASK: Kind(
         TEST,
@@ -593,6 +594,14 @@ KINDS: Final[dict[str, Kind]] = {
         "swarmproof's or Locust's own code raised an exception",
         effect=UNKNOWN,
         remedy="report it as a bug of swarmproof, with the traceback from the logs in the run's nodes/",
+        causes={kinds.COUNTS_DIFFER},
+    ),
+    kinds.COUNTS_DIFFER: Kind(
+        TEST,
+        "The records lack a failed task's reason, a task's end or a request's outcome",
+        effect=UNKNOWN,
+        remedy="if the script replaces Locust's task loop or listeners, let them see each exception and request; "
+        "otherwise report it as a bug of swarmproof",
     ),
     load.CUT_RESPONSE: Kind(
         REPLIES,

@@ -293,6 +293,7 @@ class Inbox:
             connection.is_ready, connector.is_in_push = was_ready and connection.is_open, False
         if connector.is_reader:
             return
+        recording.control.sent += 1
         # Heartbeats must not hide a gap between ticks. The first push of a row has no such gap.
         operation = recording.operation(name)
         previous_ns, self._previous_by_row[operation] = self._previous_by_row.get(operation, previous_ns), now_ns

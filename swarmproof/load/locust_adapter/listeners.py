@@ -3,8 +3,10 @@
 import logging
 import traceback
 from collections.abc import Callable
+from itertools import dropwhile
 from types import FrameType
 from typing import Any, Final
+from weakref import WeakSet
 
 from gevent import GreenletExit
 from locust import log
@@ -19,6 +21,8 @@ Listener = Callable[..., Any]
 #: How Locust ends users and tasks.
 ENDINGS: Final = (StopUser, StopTest, InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately)
 
+_recording_listeners: Final[WeakSet[Listener]] = WeakSet()
+
 
 def listeners_of(hook: EventHook) -> list[Listener]:
     """The hook's own list: it reflects later changes, so a hot path can keep it."""
@@ -28,6 +32,17 @@ def listeners_of(hook: EventHook) -> list[Listener]:
 def prepend_listener(hook: EventHook, listener: Listener) -> None:
     """It is called first, or last for `quitting`, which Locust fires in reverse order."""
     hook._handlers.insert(0, listener)
+
+
+def add_recording_listener(hook: EventHook, listener: Listener) -> None:
+    """Add a listener that is called even if an earlier one ends the task or its user, as some do after a failure."""
+    hook._handlers.append(listener)
+    _recording_listeners.add(listener)
+
+
+def _skipped_recording_listeners(hook: EventHook, last_called: Listener) -> list[Listener]:
+    later = list(dropwhile(lambda listener: listener is not last_called, hook._handlers))[1:]
+    return [listener for listener in later if any(listener is known for known in _recording_listeners)]
 
 
 def feeds_statistics(listener: Listener, runner: Runner | None) -> bool:
@@ -66,20 +81,30 @@ def report_listener_errors(
     the exceptions that Locust lets through.
     """
 
+    def handle(hook: EventHook, error: BaseException) -> bool:
+        """Return whether the event goes on after a listener's exception."""
+        if isinstance(error, SystemExit):
+            return defer_exit(error, hook)
+        if isinstance(error, KeyboardInterrupt | GreenletExit):
+            return False
+        if (isinstance(error, ENDINGS) or not isinstance(error, Exception)) and not must_finish(hook):
+            return False
+        logging.getLogger().error("Uncaught exception in event handler: \n%s", traceback.format_exc())
+        log.unhandled_greenlet_exception = True
+        report(error)
+        return True
+
     def fire(self: EventHook, *, reverse: bool = False, **arguments: Any) -> None:
         for listener in self._handlers[:: -1 if reverse else 1]:
             try:
                 listener(**arguments)
-            except SystemExit as end:
-                if not defer_exit(end, self):
-                    raise
-            except (KeyboardInterrupt, GreenletExit):
-                raise
             except BaseException as error:
-                if (isinstance(error, ENDINGS) or not isinstance(error, Exception)) and not must_finish(self):
+                if not handle(self, error):
+                    for skipped in _skipped_recording_listeners(self, listener):
+                        try:
+                            skipped(**arguments)
+                        except Exception as internal:
+                            report(internal)
                     raise
-                logging.getLogger().error("Uncaught exception in event handler: \n%s", traceback.format_exc())
-                log.unhandled_greenlet_exception = True
-                report(error)
 
     wrap(EventHook, "fire", lambda _: fire)

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 from swarmproof.load.locust_adapter.patches import replace
+from swarmproof.records.service.control_counts import control_counts
 
 Log = Callable[..., None]
 
@@ -33,6 +34,7 @@ def log_batch(
     `seconds` and `buckets` count the requests by epoch second and by rounded response time.
     """
     last_s = time.time()
+    control_counts.locust_requests += total
     for entry in entries:
         before_s = entry.last_request_timestamp
         if entry.use_response_times_cache and before_s and int(last_s) > int(before_s):

@@ -15,9 +15,12 @@ from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
 from swarmproof.load.locust_adapter.users import STOPPING, note_stopped_users
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.service.task_times import TaskEnd
 from swarmproof.records.service.user_service import UserService
+from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.stream_life import is_counted
 from swarmproof.records.tracking.user_life import Lane, UserLife
 
 UserCallback = Callable[[Any], None]
@@ -47,6 +50,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if not life.tasks:
                 on_first_task(self.user)
             life.tasks += 1
+            control_counts.tasks_begun += 1
             runs, service = life.task_runs[task.__qualname__ if is_function else task_name(task)], life.service
             lane = state.lane or lane_of(getcurrent())
             lane.has_failed, served_ns, tried_ns = False, service.served_ns, service.tried_ns
@@ -88,7 +92,16 @@ def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd])
     if isinstance(error, GreenletExit) or (isinstance(error, StopUser) and user._state == STOPPING):
         return TaskEnd.CUT_OFF
     end = ordinary_end()
-    return end if isinstance(error, ENDINGS) else TaskEnd.FAILED
+    if isinstance(error, ENDINGS):
+        return end
+    state = exception_state(error)
+    # One exception can end nested tasks. One that Locust does not catch ends the user, which has its own record.
+    if state.has_ended_task or not isinstance(error, Exception) or is_counted(error):
+        control_counts.tasks_failed_otherwise += 1
+    elif not state.has_failed_request:
+        control_counts.count_raised_task(error)
+    state.has_ended_task = True
+    return TaskEnd.FAILED
 
 
 def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
@@ -102,6 +115,7 @@ def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> T
     if service.served_ns is not served_ns:
         return TaskEnd.COMPLETED
     if service.tried_ns is not tried_ns:
+        control_counts.tasks_failed_otherwise += service.is_disconnected
         return TaskEnd.FAILED if service.is_disconnected else TaskEnd.COMPLETED
     if service.is_closed:  # another lane has stopped the user, so that its requests are no longer noted
         return TaskEnd.COMPLETED

@@ -23,6 +23,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.runtime.optimizations import Optimization
 from swarmproof.load.locust_adapter.task_counts import end_by, end_of, is_locusts_method, lane_of, note_result
 from swarmproof.load.locust_adapter.task_starts import current_gate
+from swarmproof.records.service.control_counts import ControlCounts, control_counts
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.task_times import TaskEnd
 from swarmproof.records.service.user_service import UserService
@@ -46,6 +47,7 @@ class _Uncounted(TaskRuns):
 _random_bits: Final = random.getrandbits
 #: Stands in for the users of a test without records, so that the loop needs no second path.
 _UNRECORDED: Final = UserLife("", defaultdict(_Uncounted), UserService.unrecorded(), tasks=1)
+_UNRECORDED_COUNTS: Final = ControlCounts()
 #: It has no untimed runs, which sends a task to `execute_task`.
 _NOT_INLINED: Final = TaskRuns()
 _SKIPPED: Final = ("execute_next_task", "get_next_task", "schedule_task", "wait", "wait_time")
@@ -109,7 +111,7 @@ class TaskLoop(DefaultTaskSet):
         previous: Any = None  # the last plain task, whose count is `runs`
         runs, runs_of = _NOT_INLINED, self._runs_of
         lane, service, is_recorded = state.lane or lane_of(getcurrent()), life.service, life is not _UNRECORDED
-        lane.has_failed = False
+        lane.has_failed, counts = False, control_counts if is_recorded else _UNRECORDED_COUNTS
         while True:
             if task is not previous:
                 try:
@@ -118,6 +120,7 @@ class TaskLoop(DefaultTaskSet):
                     previous, runs = None, self._find_runs(task, life)
             if runs.untimed > 0:  # as in `count_tasks`, without its call
                 life.tasks += 1
+                counts.tasks_begun += 1
                 served_ns = service.served_ns
                 tried_ns = service.tried_ns
                 try:

@@ -49,6 +49,7 @@ from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, LATE_REPLY, UNRETURNED_IDS
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.call_log import OBSERVERS
@@ -82,6 +83,7 @@ class Recording:
         "_tallies",
         "_working",
         "breaker",
+        "control",
         "known_service",
         "listeners",
         "locust_alone",
@@ -134,6 +136,8 @@ class Recording:
         self.breaker = breaker_of(environment, url)
         #: For hot paths, which use `service` unless a name is in its `working`.
         self.known_service = _NO_SERVICE
+        #: A client increments `control.sent` for each request, which then needs an outcome here.
+        self.control = control_counts
 
     @staticmethod
     @bookkeeping
@@ -236,6 +240,7 @@ class Recording:
 
     def connection_attempt(self, began_ns: int, ended_ns: int, failure: RequestFailure | None = None) -> None:
         """Record an attempt to connect. It has its own row, and is not a request."""
+        self.control.sent += 1
         try:
             attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
         except Exception as error:
@@ -249,6 +254,7 @@ class Recording:
     @bookkeeping
     def abandon_connection(self, needed_ns: int, began_ns: int) -> None:
         """Record that the user was stopped while its task waited for a connection, before any request."""
+        self.control.sent += 1
         attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
         operation = attempts._row(CONNECT)[0]
         count_request(None, operation, CANCELLED, self.class_name)

@@ -20,6 +20,8 @@ class ExceptionState:
     is_seen: bool = False
     #: Whether a wrapper of `__init__` or `on_stop` has fired `user_error` for it.
     is_reported: bool = False
+    #: Whether it has ended a task, and counts in `ControlCounts.tasks_raised`.
+    has_ended_task: bool = False
     #: Whether its traceback has been logged.
     is_logged: bool = False
     #: Whether `swarmproof try` has shown it.

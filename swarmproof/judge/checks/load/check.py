@@ -18,6 +18,7 @@ from swarmproof.judge.checks.load.account import (
     peak_users,
     workers_of,
 )
+from swarmproof.judge.checks.load.balance import observations_of_counts, withheld_responses
 from swarmproof.judge.checks.load.connections import connection_figures, observations_of_connections
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation, user_deviations
 from swarmproof.judge.checks.load.early_ends import observations_of_load
@@ -32,7 +33,6 @@ from swarmproof.judge.kinds import (
     FEWER_USERS,
     STOPPED_USERS,
     UNEVEN_LOAD,
-    UNRECORDED_WORKER,
     UNRUNNABLE_TASK,
 )
 from swarmproof.judge.observations.accounting import Accounting
@@ -66,7 +66,7 @@ def assess(case: Case) -> Assessment | None:
     nodes = Nodes(case, classes)
     deviations = list(user_deviations(latency.evidence.load.classes, case.info.load))
     observations = (
-        *_of_workers(case, workers),
+        *observations_of_counts(case, latency, workers),
         *map(_of_deviation, deviations),
         *_of_tasks(classes),
         *FailedLoad(case, latency).observations(),
@@ -94,21 +94,9 @@ def assess(case: Case) -> Assessment | None:
         [Finding.of(NAME, VALID, summary)],
         {**evidence, "node_names": nodes.names} if nodes.names else evidence,
         examined=Examined(sum(user_class.recorded.started for user_class in classes), "users"),
-        not_checked=(*_never_ran(classes), *_restarted(case), *nodes.unchecked()),
+        not_checked=(*_never_ran(classes), *_restarted(case), *nodes.unchecked(), *withheld_responses(latency)),
         observations=observations,
     )
-
-
-def _of_workers(case: Case, workers: Sequence[WorkerLoad]) -> Iterator[Observation]:
-    for worker in workers:
-        counted = plural(worker.counted, "request")
-        if worker.held is None:
-            text = f"the worker {worker.name} ran without recording, so the result lacks its {counted}"
-            yield Observation(UNRECORDED_WORKER, worker.name, text)
-        elif not worker.is_complete and worker.name not in case.info.load.lost_workers:
-            text = f"Locust counted {counted} of the worker {worker.name}, but the records hold {grouped(worker.held)}"
-            step = "see in the worker's log why its records are incomplete, and run again"
-            yield Observation(UNRECORDED_WORKER, worker.name, text, next_step=step)
 
 
 def _of_deviation(deviation: Deviation) -> Observation:

@@ -4,21 +4,30 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from gevent import getcurrent
+
 from swarmproof.load.fleet.load_control.busy_poll import BusyPoll
+from swarmproof.load.fleet.load_control.time_slices import at_once
 from swarmproof.load.fleet.measuring.generator_health import HealthProbe
 from swarmproof.load.fleet.measuring.littles_law import LittlesLaw, lanes_of
 from swarmproof.load.fleet.measuring.measured_period import MeasuredPeriod
 from swarmproof.load.fleet.observing.destinations import Destinations
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
+from swarmproof.load.fleet.observing.pending_checks import running_greenlets
 from swarmproof.load.fleet.observing.user_census import UserCensus
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.environment.parts import runner_of
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import Delta
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.control_counts import ProcessCounts, RecordedCounts, control_counts
+from swarmproof.records.service.recorded_counts import add_delta
+from swarmproof.records.tracking.user_life import life_of
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -43,12 +52,16 @@ class Loading:
         self._written: list[Delta] = []  # in the files, but not yet passed to `add`
         self._stopping_ns = 0
         self._destinations = Destinations()
+        self._recorded = RecordedCounts()
         self.census = UserCensus(environment)
 
     def start(self, directory: Path, process: str) -> None:
         """Start recording into the run directory `directory`, in files named after `process`."""
         self._stopping_ns = 0
         recorder.start(directory, process)
+        control_counts.reset()
+        self._recorded = RecordedCounts()
+        recorder.evidence.counts.processes[process].recordings_begun += 1
         failure_examples.start()
         self.census.start()
         if own_option(self._environment.parsed_options, "busy_poll", False):
@@ -92,13 +105,27 @@ class Loading:
     def stop(self) -> None:
         self._destinations.stop()
         self.probe.stop()
+        self._write_counts()
         recorder.stop()
+
+    @guarded
+    def _write_counts(self) -> None:
+        """Store the control counts, with the sums of the records up to the same moment."""
+        recorder.gather()
+        at_once(self.census.report())
+        self._write()
+        running = sum(life_of(greenlet) is not None for greenlet in (*running_greenlets(), getcurrent()))
+        control = replace(control_counts, greenlets_running=running)
+        counts = ProcessCounts(recordings_ended=1, control=control, recorded=self._recorded)
+        recorder.evidence.counts.processes[recorder.process] = counts
+        self.flush()
 
     def _write(self, *, is_periodic: bool = False) -> None:
         delta = recorder.flush(is_periodic=is_periodic)
         if examples := failure_examples.take():  # they are in no file of this process, since they may be private
             delta["examples"] = examples
         self._written.append(delta)
+        add_delta(self._recorded, delta)
 
     def _add_up(self) -> None:
         written, self._written = self._written, []

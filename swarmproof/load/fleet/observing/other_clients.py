@@ -30,6 +30,7 @@ from swarmproof.load.fleet.observing.raised_calls import mark_failure_reported
 from swarmproof.load.locust_adapter.frames import STATISTICS_LISTENER, caught_by_locust
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
 from swarmproof.load.locust_adapter.http_clients.in_flight import mark_reported, record_request, track_stock_clients
+from swarmproof.load.locust_adapter.listeners import add_recording_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.statistics import intercept_logging
 from swarmproof.load.locust_adapter.task_starts import is_in_late_task, lateness_ns, note_request, take_lateness_ns
@@ -39,6 +40,7 @@ from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import note_failure
@@ -104,7 +106,7 @@ class OthersRequests:
         took_ns = _ns(response_time, NS_PER_MS)
         # The clocks are read together and in this order, so that a delay here cannot date a reply before it arrived.
         wall_ns, now_ns, greenlet = time.time_ns(), time.monotonic_ns(), getcurrent()
-        mark_reported(greenlet)
+        is_stock = mark_reported(greenlet) or isinstance(response, _MAY_LACK_A_STATUS)
         handled = sys.exception()
         is_stopped = handled is not None and isinstance(handled, GreenletExit)
         in_on_stop = is_stopped and caught_by_locust(handled)
@@ -117,6 +119,7 @@ class OthersRequests:
         operation = recorder.names.operation(request_type, name)
         if not isinstance(response, _LOCUST_RESPONSES):
             recorder.evidence.custom.add(operation)
+            control_counts.sent += not is_stock  # an unknown client is first seen here
             if not exception:
                 _count_if_indirect(greenlet)
         if is_stopped and not in_on_stop and took_ns is not None and response is None:
@@ -187,7 +190,9 @@ class LoggedRequests:
             internal_errors.add_and_log(error)
             raise
         self._log_request(row_method, row_name, shown_ms, content_length)
+        control_counts.locust_requests += 1
         if not caller:
+            control_counts.sent += 1
             self._add_request(method, name, response_time)
 
     @guarded
@@ -207,6 +212,7 @@ class LoggedRequests:
         rows = self._stats.errors
         known = len(rows)
         self._log_error(method, row_name, shown)
+        control_counts.locust_failures += caller != "Recording.stray"  # an unasked reply belongs to no request
         if len(rows) > known:
             self._fold_newest(rows)
         if caller in {"", "fail_afterwards"}:  # these fire no event
@@ -322,6 +328,6 @@ def record_all_requests(environment: Environment) -> None:
     if isinstance(environment.runner, MasterRunner):
         environment.events.request.add_listener(_on_master_request)
     else:
-        environment.events.request.add_listener(OthersRequests())
+        add_recording_listener(environment.events.request, OthersRequests())
         environment.events.test_start.add_listener(LoggedRequests(environment.stats).on_test_start)
         track_stock_clients(environment)

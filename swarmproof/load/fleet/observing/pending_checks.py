@@ -45,8 +45,8 @@ class PendingChecks:
 
     def wait(self) -> None:
         """Give them time to finish. Call it when the users have stopped, while requests are still recorded."""
-        self._settled = {*waiting_greenlets(), *(one for one in _running() if _is_in_our_client(one))}
-        pending, deadline = dict(self._find(_running())), time.monotonic() + _GRACE_S
+        self._settled = {*waiting_greenlets(), *(one for one in running_greenlets() if _is_in_our_client(one))}
+        pending, deadline = dict(self._find(running_greenlets())), time.monotonic() + _GRACE_S
         while pending and time.monotonic() < deadline:
             gevent.sleep(_POLL_S)
             left = dict(self._find(pending))
@@ -55,7 +55,7 @@ class PendingChecks:
 
     def report(self) -> None:
         """Observe those that are still pending. Call it once, as late as the verdict allows."""
-        codes = [code for _, code in self._find(_running())]
+        codes = [code for _, code in self._find(running_greenlets())]
 
         def note(evidence: Evidence) -> None:
             for code in codes:
@@ -71,7 +71,7 @@ class PendingChecks:
                 yield greenlet, code
 
 
-def _running() -> list[Any]:
+def running_greenlets() -> list[Any]:
     """The other greenlets that run or are scheduled to."""
     return [one for ref in _greenlets.valuerefs() if (one := ref()) and one is not gevent.getcurrent()]
 

@@ -16,6 +16,7 @@ from typing import Final
 
 from swarmproof.records.measurements.evidence import CallFailure, causes_of, shortage_in
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.stream_life import is_counted
@@ -33,7 +34,10 @@ def mark_failure_reported(reported: object) -> None:
     """Note that a failed request stands for this error, and for the one being handled, which may be raised again."""
     for error in (reported, sys.exception()):
         if isinstance(error, Exception):
-            exception_state(error).has_failed_request = True
+            state = exception_state(error)
+            if state.has_ended_task and not state.has_failed_request:
+                control_counts.withdraw_raised_task(error)
+            state.has_failed_request = True
 
 
 def unreported_failure(error: BaseException, *, follows_failure: bool) -> CallFailure | None:

@@ -22,7 +22,7 @@ from swarmproof.core.portable.text import in_folders
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import note_unreported_shortage, unreported_failure
-from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.users import wrap_script_method
 from swarmproof.load.own_options import own_option
@@ -199,7 +199,7 @@ def is_users_file(name: str) -> bool:
 
 def watch_user_code(environment: Environment) -> None:
     """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
-    environment.events.user_error.add_listener(on_user_error)
+    add_recording_listener(environment.events.user_error, on_user_error)
     error_listeners.append(_on_store_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:

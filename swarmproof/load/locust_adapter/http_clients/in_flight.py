@@ -7,11 +7,12 @@ their libraries send again are noticed here too, and streamed responses are hand
 """
 
 import functools
+import inspect
 import sys
 import time
 import traceback
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from gevent import GreenletExit, Timeout, getcurrent
 from geventhttpclient.connectionpool import ConnectionPool
@@ -19,6 +20,7 @@ from geventhttpclient.response import HTTPConnectionClosed
 from locust import clients
 from locust.contrib import fasthttp
 from locust.env import Environment
+from locust.event import EventHook
 from locust.exception import StopUser
 from requests import PreparedRequest, RequestException, Response
 from requests import Timeout as RequestsTimeout
@@ -32,6 +34,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 )
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
+from swarmproof.load.locust_adapter.listeners import add_recording_listener
 from swarmproof.load.locust_adapter.patches import add_method, wrap
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
@@ -39,6 +42,7 @@ from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.exception_state import exception_state
@@ -82,11 +86,15 @@ _in_flight: dict[Any, _Request] = {}
 _failed_attempts: dict[Any, list[str]] = {}
 #: A master records no requests, but may observe attempts.
 _is_tracking = False
+#: A session that reports to another hook, as scripts make for requests that are not load, is not counted.
+_request_event: EventHook | None = None
+#: The attribute of a response in `ControlCounts.withheld`, until its block ends: whether it had an error.
+_WITHHELD: Final = "_swarmproof_withheld"
 
 
-def mark_reported(greenlet: Any = None) -> None:
-    """This greenlet, by default the current one, has fired the event of its request."""
-    _in_flight.pop(getcurrent() if greenlet is None else greenlet, None)
+def mark_reported(greenlet: Any = None) -> bool:
+    """Note that a greenlet, by default the current one, has fired an event. Returns whether it was in a request."""
+    return _in_flight.pop(getcurrent() if greenlet is None else greenlet, None) is not None
 
 
 def waiting_greenlets() -> list[Any]:
@@ -112,6 +120,7 @@ def cancel_remaining() -> None:
 def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
+        control_counts.sent += 1
         recorder.evidence.heard.add(operation)
         due_ns = request.call_ns - note_request(greenlet, request.call_ns)
         now_ns = time.monotonic_ns()
@@ -121,6 +130,8 @@ def _cancel(greenlet: Any) -> None:
 
 def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
     observed = observing(request)
+    _, _, _, *names = inspect.signature(request).parameters
+    caught_at = names.index("catch_response")
 
     def tracked(self: Any, method: Any, url: Any, *arguments: Any, **named: Any) -> Any:
         is_observed = LISTENERS and (INTERCEPTORS or OBSERVERS or method not in READING)
@@ -141,6 +152,12 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
             else:
                 response = request(self, method, url, *arguments, **named)
             try:
+                if self.request_event is _request_event:
+                    control_counts.sent += 1
+                    if arguments[caught_at] if len(arguments) > caught_at else named.get("catch_response"):
+                        setattr(response, _WITHHELD, has_error := _has_failed(response))
+                        control_counts.withheld += 1
+                        control_counts.withheld_errors += has_error
                 if is_streamed and response.status_code:
                     StockStream(response, sent.operation(), due_ns, is_caught=bool(named.get("catch_response")))
                 if is_streamed and not 0 < (response.status_code or 0) < 400:
@@ -253,6 +270,9 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
             return leave_observed(tracked, self, (kind, error, trace), lambda: self.request_meta.get("exception"))
         if not _is_tracking:
             return leave(self, kind, error, trace)
+        if (had_error := vars(self).pop(_WITHHELD, None)) is not None:
+            control_counts.withheld -= 1
+            control_counts.withheld_errors -= had_error
         if streamed := vars(self).get("_streamed"):
             streamed.before_exit(self, error)
         is_handled = leave(self, kind, error, trace)
@@ -269,6 +289,7 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
                     _record(self, FAILED)
                 else:
                     exception_state(error).unreported_responses += (self,)
+                    control_counts.withheld += 1
         except Exception as internal:
             internal_errors.add_and_log(internal)
             raise
@@ -288,6 +309,7 @@ def record_unreported(exception: Any) -> bool | None:
     state = exception_state(exception)
     responses, state.unreported_responses = state.unreported_responses, ()
     for response in responses:
+        control_counts.withheld -= 1
         _record(response, FAILED)
         has_failed = _has_failed(response)
     return has_failed
@@ -351,6 +373,7 @@ def _wrap_clients() -> None:
 
 def track_stock_clients(environment: Environment) -> None:
     """From now on, in this process."""
-    StockStream.stats = environment.stats
+    global _request_event
+    StockStream.stats, _request_event = environment.stats, environment.events.request
     _wrap_clients()
-    environment.events.user_error.add_listener(_on_user_error)
+    add_recording_listener(environment.events.user_error, _on_user_error)

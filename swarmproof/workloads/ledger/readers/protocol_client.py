@@ -21,6 +21,7 @@ from swarmproof.load.recording.failures import (
 )
 from swarmproof.load.recording.requests import Recording
 from swarmproof.protocols.errors import LocalProtocolError
+from swarmproof.records.service.control_counts import ControlCounts
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe
 
 if TYPE_CHECKING:
@@ -37,7 +38,7 @@ class _ReaderRecording(Recording):
 
     def __init__(self, reader: ReadClient, client: CallClient) -> None:
         self._reader, self._client, self._connector = reader, client, client.connector
-        self.request_type, self.breaker = client.request_type, None
+        self.request_type, self.breaker, self.control = client.request_type, None, ControlCounts()
 
     def succeeded(  # noqa: PLR0917
         self, name: str, intended_ns: int, call_ns: int, return_ns: int, length: int = 0, response: Any = None

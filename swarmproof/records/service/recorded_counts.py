@@ -1,0 +1,48 @@
+"""Adds up records for the comparison with the control counts: as a process writes them, and as the judge reads them."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from swarmproof.records.measurements.evidence import Evidence, Place, Raised
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN, Delta, LatencyStore
+from swarmproof.records.measurements.latency_recorder import listeners_in
+from swarmproof.records.service.control_counts import RecordedCounts
+from swarmproof.records.service.task_times import TaskEnd
+
+
+def add_delta(counts: RecordedCounts, delta: Delta) -> None:
+    for part in filter(None, (delta, listeners_in(delta))):
+        _add_requests(counts, (row[0] for seconds in part["operations"].values() for row in seconds.values()))
+        counts.refused += sum(sum(seconds.values()) for seconds in part.get("refused", {}).values())
+    _add_tasks(counts, (ends for _, _, ends, _ in delta.get("tasks", ())))
+    if raised := delta.get("evidence", {}).get("raised"):
+        (evidence := Evidence()).add({"raised": raised})
+        _add_exceptions(counts, evidence.raised)
+
+
+def counts_of_store(store: LatencyStore) -> RecordedCounts:
+    counts = RecordedCounts(refused=store.refused.count() + store.listeners.refused.count())
+    _add_requests(counts, (store.outcomes(), store.listeners.outcomes()))
+    for account in store.evidence.load.classes.values():
+        _add_tasks(counts, account.task_ends.values())
+    _add_exceptions(counts, store.evidence.raised)
+    return counts
+
+
+def _add_requests(counts: RecordedCounts, rows: Iterable[Sequence[int]]) -> None:
+    for outcomes in rows:
+        counts.outcomes += sum(outcomes)
+        counts.failures += outcomes[FAILED] + outcomes[UNKNOWN]
+        counts.cancelled += outcomes[CANCELLED]
+
+
+def _add_tasks(counts: RecordedCounts, rows: Iterable[Sequence[int]]) -> None:
+    for ends in rows:
+        counts.task_ends += sum(ends)
+        counts.failed_tasks += ends[TaskEnd.FAILED]
+
+
+def _add_exceptions(counts: RecordedCounts, exceptions: Mapping[Place, Raised]) -> None:
+    for place, raised in exceptions.items():
+        counts.exceptions += raised.count
+        if place.is_check or place.exception == AssertionError.__name__:  # an assert in a codec is no check
+            counts.asserts += raised.count
