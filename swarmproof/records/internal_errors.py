@@ -70,6 +70,11 @@ class InternalErrors:
             except Exception:  # our filters of the log may be what has failed; the error itself is recorded
                 return
 
+    @property
+    def has_any(self) -> bool:
+        """Whether the current test has had one."""
+        return bool(self._lines)
+
     def take(self) -> list[InternalError]:
         new, self._new = self._new, []
         return new

@@ -17,6 +17,7 @@ from requests import RequestException
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.frames import calls_tasks
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.user_life import count_think_time
@@ -45,10 +46,15 @@ def note_stopped_users() -> None:
     @patches.around(User, "stop")
     def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
         if self._greenlet not in (None, getcurrent()):
-            greenlet_state(self._greenlet).was_told_to_stop = True
+            _mark_stopped(self._greenlet)
         if state_of(self) == STOPPING and not force:  # older Locusts raise an error if a stop overtakes another
             return False
         return stop(self, force)
+
+
+@guarded
+def _mark_stopped(greenlet: Any) -> None:
+    greenlet_state(greenlet).was_told_to_stop = True
 
 
 def was_told_to_stop(greenlet: Any) -> bool:

@@ -34,6 +34,8 @@ WEIGHTS = {"locust": 4, "run": 1, "worker": 1}
 class Outcome(StrEnum):
     INTERNAL_ERROR = "internal error in the result"
     NO_START = "the command failed before any load"
+    #: The judge uses the function to read the records.
+    NO_VERDICT = "no verdict, and a bug is reported"
     UNAFFECTED = "not called this time, and all asserts found"
     LOST = "AN ASSERT OR THE ERROR WAS LOST"
     PASSED = "PASSED"
@@ -45,7 +47,9 @@ WRONG = {Outcome.LOST, Outcome.PASSED, Outcome.HUNG}
 
 @contextmanager
 def serving(folder: Path) -> Iterator[str]:
-    with subprocess.Popen([sys.executable, "-IS", SERVER, folder / "log"], stdout=subprocess.PIPE) as server:
+    with subprocess.Popen(
+        [sys.executable, "-IS", SERVER, folder / "log"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+    ) as server:
         try:
             yield f"127.0.0.1:{int(server.stdout.readline())}"
         finally:
@@ -77,7 +81,8 @@ def _outcome(run: RealRun, *, has_raised: bool) -> Outcome:
     if not (run.folder / "log").stat().st_size and not run.read_json("verdict.json"):
         return Outcome.NO_START
     if has_raised:
-        return Outcome.LOST
+        is_reported = not run.read_json("verdict.json") and "this is a bug in swarmproof" in run.main.log()
+        return Outcome.NO_VERDICT if is_reported else Outcome.LOST
     found = {error.task for error in read_run_info(run.directory).load.user_errors if error.is_check}
     return Outcome.UNAFFECTED if code == EXIT_INVALID and found == CHECKS else Outcome.LOST
 

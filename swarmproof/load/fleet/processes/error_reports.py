@@ -3,22 +3,29 @@
 A worker adds them to Locust's reports, and the master or local runner appends them to the observations.
 """
 
-from collections.abc import Callable
+import weakref
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final
 
 import gevent
+from locust import User
 from locust.env import Environment
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
+from swarmproof.load.locust_adapter.users import STOPPING, set_state
 from swarmproof.records.internal_errors import InternalError, internal_errors
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 _REPORT_KEY: Final = "swarmproof_internal_errors"
+_SURVIVORS_EVERY_S: Final = 1.0
 
 
 def send_to_master(environment: Environment) -> None:
@@ -29,6 +36,33 @@ def send_to_master(environment: Environment) -> None:
             data[_REPORT_KEY] = [(error.line, redact(error.text)) for error in errors]
 
     environment.events.report_to_master.add_listener(add_to_report)
+    _stop_surviving_users(environment)
+
+
+def _stop_surviving_users(environment: Environment) -> None:
+    """An error that is raised while a user is killed takes the place of the kill, so Locust would wait for ever."""
+    timer = gevent.get_hub().loop.timer(_SURVIVORS_EVERY_S, _SURVIVORS_EVERY_S, ref=False)
+
+    def stop_after_error(users: Iterable[weakref.ref[User]]) -> None:
+        for reference in users if internal_errors.has_any else ():
+            if (user := reference()) is not None:
+                _stop_before_next_task(user)
+
+    def on_test_stopping(**_: Any) -> None:
+        greenlets = runner_of(environment).user_greenlets  # a kill clears their `args`
+        users = [weakref.ref(one.args[0]) for one in greenlets if one.args and isinstance(one.args[0], User)]
+        if not timer.active:
+            timer.start(stop_after_error, users)
+
+    environment.events.test_stopping.add_listener(on_test_stopping)
+    prepend_listener(environment.events.test_stop, lambda **_: timer.stop())
+
+
+@guarded
+def _stop_before_next_task(user: User) -> None:
+    set_state(user, STOPPING)
+    if (slot := greenlet_state(user.greenlet).slot) is not None and slot.visitor is not None:
+        set_state(slot.visitor, STOPPING)
 
 
 class ErrorReports:
@@ -46,6 +80,7 @@ class ErrorReports:
         prepend_listener(environment.events.test_start, self._on_test_start)
         prepend_listener(environment.events.test_stopping, self._on_test_stopping)
         after_listeners(environment.events.quit, self._on_quit)
+        _stop_surviving_users(environment)
 
     def expect_test(self) -> None:
         """Keep further errors for the test that is starting."""

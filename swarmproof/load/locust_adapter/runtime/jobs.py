@@ -42,9 +42,8 @@ def inherit_state() -> None:
 def _on_spawn(greenlet: Any) -> None:
     try:
         greenlet_state(greenlet).inherit_from(greenlet_state(getcurrent()))
-    except Exception as error:
+    except Exception as error:  # not raised again: ending the load needs new greenlets too
         internal_errors.add_and_log(error)
-        raise
 
 
 def _submit_for_current(submit: Submit, job: Job) -> Future[Any]:

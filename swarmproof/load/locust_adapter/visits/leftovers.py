@@ -15,6 +15,7 @@ from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 from locust.user.users import PytestUser
 
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import set_task_set
 from swarmproof.records.tracking.greenlet_state import greenlet_state
@@ -65,6 +66,7 @@ def close_after_visit(close: Callable[[], None]) -> None:
 
 @functools.cache
 def _watch_spawns() -> None:
+    @guarded
     def note(greenlet: Any) -> None:
         if leftovers := greenlet_state(getcurrent()).leftovers:
             leftovers.spawned.add(greenlet)
