@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 from tests.ground_truth.planted.sweep import WRONG, Outcome, cases, run_with
@@ -22,7 +23,7 @@ def test_a_sample_of_planted_errors(tmp_path, way, count):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("function", [GreenletSchedule.end_task, greenlet_state], ids=["in a kill", "in a spawn"])
+@pytest.mark.parametrize("function", [GreenletSchedule.end_task, TaskRuns.end, greenlet_state])
 def test_an_error_on_the_way_to_the_end_does_not_prevent_it(tmp_path, function):
     name = f"{function.__module__}:{function.__name__}:{function.__code__.co_firstlineno}"
     assert run_with(name, "locust", tmp_path / "run")[0] is Outcome.INTERNAL_ERROR

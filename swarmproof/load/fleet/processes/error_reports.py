@@ -17,7 +17,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
-from swarmproof.load.locust_adapter.users import STOPPING, set_state
+from swarmproof.load.locust_adapter.users import STOPPING, WAITING, set_state, state_of
 from swarmproof.records.internal_errors import InternalError, internal_errors
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import Observation, append_observation
@@ -60,6 +60,8 @@ def _stop_surviving_users(environment: Environment) -> None:
 
 @guarded
 def _stop_before_next_task(user: User) -> None:
+    if state_of(user) == WAITING:  # perhaps for a task that the stopped scheduler will never start
+        user.greenlet.kill(block=False)
     set_state(user, STOPPING)
     if (slot := greenlet_state(user.greenlet).slot) is not None and slot.visitor is not None:
         set_state(slot.visitor, STOPPING)
