@@ -200,6 +200,14 @@ def test_each_change_gets_a_test_before_any_gets_a_second(budget_s, expected):
     assert list(Selection(record, tests, budget_s).choose(changes)) == expected
 
 
+def test_a_caller_gets_several_tests_because_one_may_not_notice_the_fault():
+    record = Record()
+    record.add(result(test, "price", seconds=1) for test in "abcd")
+    record.add(result(test, "price", "Cart.total") for test in "wxyz")
+    tests = set(record.seconds)
+    assert "".join(Selection(record, tests, 100).choose([candidates_for(PRICE, record, tests, no_users)])) == "abcwxy"
+
+
 @pytest.mark.parametrize(
     ("results", "pytest_code", "expected"),
     [

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
+from itertools import product
 from pathlib import PurePosixPath
 
 from tests.support.covering.changes import Change, Kind
@@ -10,8 +11,8 @@ from tests.support.covering.functions import file_of
 from tests.support.covering.record import Record
 
 TESTS_PER_CHANGE = 3
-#: A change often breaks only one caller, so each gets a test. The limit is for common names, such as `close`.
-MAX_TESTS_FOR_USERS = 12
+#: A change often breaks only one caller, so each gets as many. The limit is for common names, such as `close`.
+MAX_TESTS_FOR_USERS = 30
 #: The assumed cost of a test without a record.
 UNRECORDED_S = 10
 
@@ -78,8 +79,8 @@ class Selection:
             yield self._add(likely, count + 1, change)
         added = 0
         # The test of a rare user probably executes the common ones too.
-        for tests in sorted(candidates.by_user, key=len):
-            if added < MAX_TESTS_FOR_USERS and self._add(tests, 1, change):
+        for count, tests in product(range(TESTS_PER_CHANGE), sorted(candidates.by_user, key=len)):
+            if added < MAX_TESTS_FOR_USERS and self._add(tests, count + 1, change):
                 added += 1
                 yield True
         for place, tests in enumerate(candidates.nearby, start=1):
