@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.release_check import PASSED_TESTS, RECORD_FUNCTIONS
+from scripts.release_check import PASSED_TESTS, RECORD_FUNCTIONS, STOP_TIMEOUT_S
 from tests.support import jobs
 from tests.support.covering.functions import file_of
 
@@ -35,7 +35,11 @@ def run(root: Path, folder: Path, tests: Collection[str], workers: int, deadline
     if workers > 1:
         command += [f"-n{workers}", "--dist=load", "--maxschedchunk=1"]
     environment = _environment() | {RECORD_FUNCTIONS: str(folder)}
-    return subprocess.call([*command, *sorted(set(map(file_of, tests)))], cwd=root, env=environment)
+    process = subprocess.Popen([*command, *sorted(set(map(file_of, tests)))], cwd=root, env=environment)
+    try:
+        return process.wait()
+    except KeyboardInterrupt:
+        return process.wait(STOP_TIMEOUT_S)  # pytest has the signal too, and must end the processes of its tests
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
