@@ -14,6 +14,7 @@ from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
 from swarmproof.load.locust_adapter.users import STOPPING, note_stopped_users
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.service.task_times import TaskEnd
@@ -87,6 +88,7 @@ def lane_of(greenlet: Any) -> Lane:
     return state.lane
 
 
+@bookkeeping
 def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
     """Return how an exception has ended a task. `ordinary_end` calls `end_of`."""
     if isinstance(error, GreenletExit) or (isinstance(error, StopUser) and user._state == STOPPING):

@@ -240,8 +240,8 @@ class Recording:
 
     def connection_attempt(self, began_ns: int, ended_ns: int, failure: RequestFailure | None = None) -> None:
         """Record an attempt to connect. It has its own row, and is not a request."""
-        self.control.sent += 1
         try:
+            self.control.sent += 1
             attempts = self._attempts = self._attempts or self.in_role(Role.CONNECT)
         except Exception as error:
             internal_errors.add_and_log(error)
