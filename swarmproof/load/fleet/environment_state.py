@@ -10,8 +10,6 @@ from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 if TYPE_CHECKING:
     from locust import User
 
-    from swarmproof.load.fleet.processes.base import RunExtension
-    from swarmproof.load.fleet.processes.master import Commander
     from swarmproof.load.fleet.startup.jobs import PlanContext
     from swarmproof.records.loads.profile import LoadProfile
     from swarmproof.records.measurements.offered import Offered
@@ -37,10 +35,6 @@ class LoadScheduler(Protocol):
     def load_info(self) -> LoadInfo: ...
 
 
-#: Set at `init`, unless Locust is used as a library and nothing asks for records.
-EXTENSION: Final[EnvironmentState[RunExtension]] = EnvironmentState("swarmproof")
-#: The same object, but only in a master or local runner.
-COMMANDER: Final[EnvironmentState[Commander]] = EnvironmentState("swarmproof_commander")
 #: Set at `init`, if the scheduler has been imported, as it is for Locust's command line.
 SCHEDULER: Final[EnvironmentState[LoadScheduler]] = EnvironmentState("scheduler")
 #: Set only under a supervisor.

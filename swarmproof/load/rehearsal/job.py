@@ -6,8 +6,9 @@ import gevent
 from locust import events
 from locust.env import Environment
 
-from swarmproof.load.fleet.environment_state import COMMANDER, SCHEDULER
+from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.fleet.observing.script_source import is_script_function
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of

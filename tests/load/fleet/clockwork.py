@@ -13,8 +13,8 @@ from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet import extension  # noqa: F401
-from swarmproof.load.fleet.environment_state import EXTENSION
 from swarmproof.load.fleet.processes import worker
+from swarmproof.load.fleet.processes.attached import EXTENSION
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.recorder import recorder
 

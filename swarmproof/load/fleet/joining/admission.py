@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.fleet_key import key_environment
 from swarmproof.load.fleet.conclusion.claims import needs_records
-from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.messages import Decision, Failure, Introduction, OfferRequest, version_mismatch
@@ -17,6 +16,7 @@ from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
 from swarmproof.load.fleet.joining.variables import MasterVariables
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import filter_worker_messages, refuse_worker
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter

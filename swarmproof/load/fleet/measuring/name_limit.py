@@ -10,8 +10,9 @@ from locust.runners import MasterRunner, WorkerRunner
 from locust.stats import StatsError
 
 from swarmproof.judge.checks.performance.limit_names import bare_name
-from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
+from swarmproof.load.fleet.measuring.renamed_errors import renamed_error
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
@@ -79,14 +80,6 @@ class NameLimit:
                 empty = error | {"method": method, "name": name, "error": text, "occurrences": 0}
                 folded = errors.setdefault(StatsError.create_key(method, name, text), empty)
                 folded["occurrences"] += error["occurrences"]
-
-
-def renamed_error(error: Any, name: Any, row_name: Any) -> Any:
-    """Replace `name` with `row_name` in an error's text. Otherwise each URL would get its own failure row."""
-    if name == row_name or "/" not in str(name):
-        return error
-    text = StatsError.parse_error(error)
-    return text.replace(str(name), row_name) if str(name) in text else error
 
 
 def _warn(operation: str) -> None:

@@ -20,10 +20,10 @@ from gevent.pool import Group
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import WITH_HISTORY
-from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.load_control.time_slices import in_turns
 from swarmproof.load.fleet.monitoring.available_memory import available_bytes
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.fleet.startup.script_output import announce_warning
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.own_options import is_planned

@@ -15,7 +15,7 @@ from typing import Any, Final
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.fleet.measuring.name_limit import renamed_error
+from swarmproof.load.fleet.measuring.renamed_errors import renamed_error
 from swarmproof.load.fleet.observing.exchanges import HEX_DIGITS, RawExchange
 from swarmproof.load.locust_adapter.http_clients.responses import received_body
 from swarmproof.records.clock import read_clock

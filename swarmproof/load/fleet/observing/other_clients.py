@@ -22,7 +22,7 @@ from requests import Response
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.fleet.measuring.name_limit import renamed_error
+from swarmproof.load.fleet.measuring.renamed_errors import renamed_error
 from swarmproof.load.fleet.observing.blocked_users import note_activity
 from swarmproof.load.fleet.observing.exchanges import QuotedCredentials
 from swarmproof.load.fleet.observing.failure_examples import failure_examples

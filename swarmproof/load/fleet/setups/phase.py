@@ -18,7 +18,6 @@ from locust.env import Environment
 from locust.runners import MasterRunner
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
-from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader
 from swarmproof.load.fleet.observing.listener_errors import listener_errors
 from swarmproof.load.fleet.observing.script_exceptions import place_of
@@ -27,6 +26,7 @@ from swarmproof.load.fleet.setups.sharing import ValueSender
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.script_output import announce_setup
 from swarmproof.load.locust_adapter.environment.parts import runner_of
+from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.membership.start_gate import gate_starts, skip_test
 from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.locust_adapter.runners import note_unhandled_exception
@@ -62,6 +62,7 @@ class SetupPhase:
         if isinstance(environment.runner, MasterRunner):
             ValueSender(environment.runner)
         if SETUPS.has_clean_up:
+            _PHASE.set(environment, self)
             READERS.add(_CleanUp)
 
     @property
@@ -226,6 +227,9 @@ class SetupPhase:
                 self.status.write(self._home)
 
 
+_PHASE: Final = EnvironmentState[SetupPhase]("swarmproof_setup_phase")
+
+
 class _CleanUp(FinalReader):
     """Reads nothing. As a reader, it waits until the faults are healed and all others have read and cleaned up."""
 
@@ -243,5 +247,4 @@ class _CleanUp(FinalReader):
         pass
 
     def close(self) -> None:
-        if setups := COMMANDER.require(self.phase.environment).setups:
-            setups.clean_up_after_test()
+        _PHASE.require(self.phase.environment).clean_up_after_test()

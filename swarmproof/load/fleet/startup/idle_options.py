@@ -11,7 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
-from swarmproof.load.fleet.environment_state import EXTENSION
+from swarmproof.load.fleet.processes.attached import EXTENSION
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
 from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused

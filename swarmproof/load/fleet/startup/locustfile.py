@@ -11,8 +11,9 @@ from locust import events
 from locust.env import Environment
 from locust.runners import WorkerRunner
 
-from swarmproof.load.fleet.environment_state import COMMANDER, IS_HOST_FIXED
+from swarmproof.load.fleet.environment_state import IS_HOST_FIXED
 from swarmproof.load.fleet.load_control.profiles import profile_of
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
 from swarmproof.load.fleet.startup.jobs import PlanContext
 from swarmproof.load.fleet.startup.script_output import announce_host

@@ -19,10 +19,10 @@ from locust.runners import Runner
 from locust.util.timespan import parse_timespan
 
 from swarmproof.core.yielding import give_way
-from swarmproof.load.fleet.environment_state import COMMANDER
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.monitoring.live_verdict import NO_RUN, standing
 from swarmproof.load.fleet.monitoring.page_work import in_slices
+from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.fleet.web import login
 from swarmproof.load.fleet.web.form_fields import describe_form, form_actions
 from swarmproof.load.fleet.web.form_values import StartForm
