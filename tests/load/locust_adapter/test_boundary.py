@@ -30,7 +30,7 @@ METHODS = {
 }
 HANDED_TO_US = re.compile("environment|runner|master|worker|stats|event|hook|web_ui")
 #: Attributes of other classes whose names Locust also uses.
-NAMESAKES = {"self._response", "client.connection._sock", "_MultiCallable._start"}
+NAMESAKES = {"self._response", "client.connection._sock", "sock._sock", "_MultiCallable._start"}
 
 
 def accesses(tree: ast.AST) -> Iterator[tuple[str, str, bool]]:
