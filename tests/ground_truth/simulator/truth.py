@@ -1,0 +1,79 @@
+"""What really happened, by the server's settings and its log. Nothing here imports the product."""
+
+import math
+from collections.abc import Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from tests.ground_truth.simulator.scenario import Effect, Scenario
+from tests.ground_truth.simulator.server import SERVED, Entry
+
+#: A delay is plain if it is at least this long, and this many times the service time.
+PLAIN_DELAY_S, PLAIN_FACTOR = 2.0, 10
+#: A shorter wait for a worker is no trouble.
+ORDINARY_QUEUE_S = 0.25
+#: Harm that ends so soon after a deadline allows either verdict.
+MARGIN_S = 1.0
+
+
+class Health(StrEnum):
+    #: All trouble was over by its deadline.
+    HEALTHY = "healthy"
+    #: Requests were plainly harmed after the deadline, by trouble that then ended.
+    LATE = "late"
+    #: The same, by trouble that lasted.
+    BROKEN = "broken"
+    #: There was trouble after the deadline, but no request plainly met it.
+    UNCLEAR = "unclear"
+
+
+class Truth(NamedTuple):
+    health: Health
+    #: The longest time from a fault until a request was plainly harmed, and until all trouble was over.
+    harmed_for_s: float
+    troubled_for_s: float
+    #: The requests that were plainly harmed after their deadline.
+    late_requests: int
+
+
+def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
+    queued = [entry for entry in log if entry.queued_s > ORDINARY_QUEUE_S]
+    troubles = [(harm.begin_s, harm.end_s + harm.delay_s) for harm in scenario.harms if harm.begin_s < end_s]
+    troubles += [(entry.sent_s, entry.ended_s) for entry in queued]
+    harmed = [period for entry in log if (period := _harmed_period(scenario, entry, end_s))]
+    first_s = min(troubles, default=(0, 0))[0]
+
+    def cause(at_s: float) -> tuple[float, float]:
+        """Return when the latest fault began, and its deadline. Without a fault, the first trouble takes its place."""
+        for fault in reversed(scenario.faults):
+            if fault.at_s <= at_s:
+                return fault.at_s, (fault.healed_s or fault.at_s) + scenario.within_s
+        return first_s, first_s + scenario.within_s
+
+    def longest_s(periods: Sequence[tuple[float, float]]) -> float:
+        return max((until_s - cause(at_s)[0] for at_s, until_s in periods), default=0)
+
+    late = [until_s for at_s, until_s in harmed if until_s > cause(at_s)[1] + MARGIN_S]
+    if all(until_s <= cause(at_s)[1] for at_s, until_s in troubles):
+        health = Health.HEALTHY
+    elif not late:
+        health = Health.UNCLEAR
+    else:
+        is_lasting = any(harm.end_s == math.inf for harm in scenario.harms) or max(late) >= end_s - MARGIN_S
+        health = Health.BROKEN if is_lasting else Health.LATE
+    return Truth(health, longest_s(harmed), longest_s(troubles), len(late))
+
+
+def _harmed_period(scenario: Scenario, entry: Entry, end_s: float) -> tuple[float, float] | None:
+    """Return when the request met trouble, and until when its client could see that; None if it plainly met none."""
+    harm = entry.harm
+    if not (harm or entry.queued_s):
+        return None
+    met_s = max(entry.sent_s, harm.begin_s) if harm else entry.sent_s
+    seen_s = min(entry.ended_s, entry.sent_s + min(load.timeout_s for load in scenario.loads), end_s)
+    if seen_s - met_s >= max(PLAIN_DELAY_S, PLAIN_FACTOR * scenario.server.takes_s):
+        is_answered_late = harm and harm.effect is Effect.HOLD and seen_s in (entry.ended_s, end_s)
+        return met_s, min(seen_s, harm.end_s) if is_answered_late else met_s
+    is_shed = entry.queued_s > scenario.server.sheds_after_s
+    is_wrong = harm and harm.effect is not Effect.SLOW and (entry.status != SERVED or harm.effect is Effect.REDIRECT)
+    return (met_s, met_s) if (is_shed or is_wrong) and entry.ended_s < end_s else None
