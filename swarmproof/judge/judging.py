@@ -10,7 +10,7 @@ from swarmproof.judge import gaps
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
-from swarmproof.judge.checks.availability import election, faults, liveness, services, targets
+from swarmproof.judge.checks.availability import backlogs, election, faults, liveness, services, targets
 from swarmproof.judge.checks.consistency import (
     beside_keys,
     duplicates,
@@ -170,7 +170,11 @@ def judge_operations(operations: Iterable[Operation], stated: str | None, limits
 
 def assess_run(case: Case) -> list[Assessment]:
     """The checks that cannot be repeated from a history."""
-    return [*(_with_rulings(check, case) for check in invariants.assess(case)), *_run_checks(_OF_RUN, case)]
+    return [
+        *(_with_rulings(check, case) for check in invariants.assess(case)),
+        *_run_checks(_OF_RUN, case),
+        *(gaps.with_record_gaps(_with_rulings(check, case), case) for check in backlogs.assess(case)),
+    ]
 
 
 def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_reads: bool = True) -> Verdict:

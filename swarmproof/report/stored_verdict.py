@@ -6,6 +6,7 @@ The files may be of any release, or damaged: a value that is missing or has the 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from swarmproof.judge.data.backlogs import FollowerDelay
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, distinct_names
 from swarmproof.records.storage.json_record import EMPTY, JsonRecord
@@ -152,6 +153,9 @@ class LedgerEvidence(JsonRecord):
     refused_present: int | None = None
     vanished: int | None = None
     orphans: int | None = None
+    pending: int | None = None
+    #: Of a follower: the seconds since the start, and its delay then.
+    delays: Sequence[Sequence[float]] = ()
     changes: int | None = None
     deletions: int | None = None
     indeterminate_edits: int | None = None
@@ -216,6 +220,7 @@ class OtherEvidence(JsonRecord):
     acknowledged_writes: int | None = None
     duplicated_writes: int = 0
     recovery: RecoveryTime = RecoveryTime()
+    backlog: FollowerDelay = FollowerDelay()
     #: By address of the host's list.
     node_names: Mapping[str, str] = EMPTY
 

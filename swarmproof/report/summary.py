@@ -30,6 +30,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text, reply_checks_text
+from swarmproof.report.topics.ledgers import caught_up_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
 from swarmproof.report.topics.next_steps import completed
@@ -134,7 +135,9 @@ class _Writer:
             names = dict.fromkeys(found.subject for found in death.consequences if found.kind == death.kind)
             reason = f"{name_some(list(names))} died without a fault, which ended the test" if names else reason
         clients, lost = self._clients(), self._lost()
-        recovery = "; ".join(filter(None, [self._recovery(), elections_text(self._contents)]))
+        recovery = "; ".join(
+            filter(None, [self._recovery(), caught_up_text(self._stored), elections_text(self._contents)])
+        )
         texts = clients, lost, recovery, self._limits(), self._test()
         noted = {finding.question for finding in decision.noted}
         rows = tuple(

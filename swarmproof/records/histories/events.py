@@ -30,9 +30,9 @@ from swarmproof.records.storage.streams import HistoryError, RecordLog, read_str
 
 MAGIC: Final = "swarmproof-events"
 FORMAT_VERSION: Final = 2
-_SHORT_INVOKE: Final = 2
-_SHORT_COMPLETE: Final = 3
-_SUBJECT: Final = 4
+SHORT_INVOKE: Final = 2
+SHORT_COMPLETE: Final = 3
+SUBJECT: Final = 4
 #: A workload may have any number of keys. Further subjects are written in full.
 _MAX_SUBJECTS: Final = 1000
 
@@ -92,7 +92,7 @@ class EventLog(RecordLog):
         """
         subject = model, what, key, node, final
         if type(key) is str and (number := self._subjects.get(subject) or self._define(subject)):
-            record = [_SHORT_INVOKE, self._next_id, client, number, value, monotonic_ns()]
+            record = [SHORT_INVOKE, self._next_id, client, number, value, monotonic_ns()]
         else:
             record = [INVOKE, self._next_id, client, model, what, key, value, node, final, monotonic_ns()]
         self._buffer += self._packer.pack(record)
@@ -103,13 +103,13 @@ class EventLog(RecordLog):
     def _define(self, subject: tuple[Any, ...]) -> int | None:
         if (number := len(self._subjects) + 1) > _MAX_SUBJECTS:
             return None
-        self._buffer += self._packer.pack([_SUBJECT, number, *subject])
+        self._buffer += self._packer.pack([SUBJECT, number, *subject])
         self._subjects[subject] = number
         return number
 
     def succeed(self, identity: int, note: str = "", return_ns: int | None = None) -> None:
         """Record a success at the first attempt, without an answer or node. `note` is stored as its `error`."""
-        self._add_completion(self._packer.pack((_SHORT_COMPLETE, identity, return_ns or monotonic_ns(), note)))
+        self._add_completion(self._packer.pack((SHORT_COMPLETE, identity, return_ns or monotonic_ns(), note)))
 
     def complete(
         self,
@@ -162,9 +162,9 @@ def invoked_workloads(path: Path) -> Iterator[tuple[str, int]]:
     of_subject: dict[int, str] = {}
     with read_stream(path, MAGIC, FORMAT_VERSION) as (_, records):
         for record in records:
-            if record[0] == _SUBJECT:
+            if record[0] == SUBJECT:
                 of_subject[record[1]] = record[2]
-            elif record[0] in (INVOKE, _SHORT_INVOKE):
+            elif record[0] in (INVOKE, SHORT_INVOKE):
                 yield str(record[3] if record[0] == INVOKE else of_subject[record[3]]), records.tell()
 
 
@@ -175,7 +175,7 @@ def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[
     with salvaging(run, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
         for record in records:
             form = record[0]
-            if form == _SHORT_COMPLETE:
+            if form == SHORT_COMPLETE:
                 _, identity, end, error = record
                 client, (model, what, key, node, final), value, call = in_flight.pop(identity)
                 status, told, attempts = OK, False, 1
@@ -185,14 +185,14 @@ def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[
                 node = node if by is None else by
                 if told := status == OK and answer is not None:
                     value = answer
-            elif form == _SUBJECT:
+            elif form == SUBJECT:
                 _, number, model, what, key, node, final = record
                 if number in subjects or type(model) is not str:
                     raise ValueError("invalid subject record")
                 subjects[number] = model, what, key, node, bool(final)
                 continue
             else:
-                if form == _SHORT_INVOKE:
+                if form == SHORT_INVOKE:
                     _, identity, client, number, value, call = record
                     subject = subjects.get(number)
                 else:

@@ -24,6 +24,7 @@ from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.message import Message
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.histories.block_traces import PACKED_PREFIX, BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.events import EventLog, RecordedEvent
@@ -100,6 +101,20 @@ class LateRead(NamedTuple):
     oldest_ns: int
 
 
+class Delay(NamedTuple):
+    """How far a ledger was behind the one that it follows, at one read."""
+
+    at_ns: int
+    #: When the oldest write that it had not reached was acknowledged; `at_ns` if there was none.
+    since_ns: int
+    #: The number of acknowledged writes so far.
+    writes: int
+
+    @property
+    def seconds(self) -> float:
+        return (self.at_ns - self.since_ns) / NS_PER_S
+
+
 class OutsideRequests(NamedTuple):
     """The writing requests of one kind that were sent outside all blocks, and not refused."""
 
@@ -170,6 +185,11 @@ class Reading(NamedTuple):
     away_s: float = 0.0
     sent_while_away: int = 0
     missing_while_away: int = 0
+    #: The fields of each `Delay` of a follower during the load, and its `within` added to that of its leaders.
+    delays: Sequence[Sequence[int]] = ()
+    allowed_s: float | None = None
+    #: If a follower was still catching up at the last read: the missing writes since this time may yet arrive.
+    pending_since_ns: int | None = None
 
 
 def as_text(value: object) -> str:

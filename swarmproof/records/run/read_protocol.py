@@ -6,7 +6,7 @@ task file. It gives up the remaining steps when the supervisor creates the relea
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -44,10 +44,12 @@ class ReadStatus:
     #: The steps that this Locust has not finished, and those that it has begun.
     pending: list[str] = field(default_factory=list)
     begun: list[str] = field(default_factory=list)
+    #: For each ledger that follows another: the seconds that it is allowed, and the fields of each `Delay` so far.
+    delays: dict[str, tuple[float | None, Sequence[Sequence[int]]]] = field(default_factory=dict, kw_only=True)
 
     def write(self, run: RunDirectory) -> None:
         """Replace the status file. Raises OSError."""
-        write_atomically(_status_file(run), json.dumps(asdict(self)))
+        write_atomically(_status_file(run), json.dumps(vars(self)))
 
     @classmethod
     def read(cls, run: RunDirectory) -> "ReadStatus | None":

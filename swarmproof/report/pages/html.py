@@ -35,7 +35,7 @@ from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.failures import failure_rows
-from swarmproof.report.topics.ledgers import ledger_section
+from swarmproof.report.topics.ledgers import delay_series, ledger_section
 from swarmproof.report.topics.load_account import account_tables, user_series
 from swarmproof.report.topics.metrics import metric_series, metric_table
 from swarmproof.report.topics.races import RACE_COLUMNS, race_of, races_of
@@ -72,6 +72,8 @@ def render_html(contents: Contents) -> str:
         data["metrics"] = metrics
     if contents.changes.has_faults:
         data["worst"] = next((row.name for row in contents.changes.rows if row.name in data["curves"]), None)
+    if delays := delay_series(verdict):
+        data["delays"] = delays
     data["rates"] = rate_series(contents)
     data["users"] = user_series(contents, zero_of(contents))
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all(), only_supported=True)

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from swarmproof.core.listing import and_more
+from swarmproof.judge.data.backlogs import FollowerDelay, delay_text
 from swarmproof.report.numbers import count
 from swarmproof.report.stored_verdict import LedgerEvidence, StoredVerdict, WriteExample
 
@@ -25,7 +26,11 @@ _EDITS: Final = {
 _EDIT_LABELS: Final = {kind: labels[0] for kind, labels in _EDIT_KINDS.items()}
 VIOLATION_LABELS: Final = _KINDS | _EDIT_LABELS
 EDIT_COLUMNS: Final = ("ledger", *_EDITS.values(), *_EDIT_LABELS.values())
-_OBSERVED: Final = {"vanished": "missing from some reads", "orphans": "without a write to follow"}
+_OBSERVED: Final = {
+    "vanished": "missing from some reads",
+    "orphans": "without a write to follow",
+    "pending": "late or lost",
+}
 _COUNTS: Final = ("acknowledged", "indeterminate", "refused", "retries", "found", *_KINDS)
 _FOUND: Final = {
     "acknowledged": "acknowledged_found",
@@ -120,6 +125,38 @@ def follower_losses(verdict: StoredVerdict) -> list[str]:
         else f"{name}: {_count(ledger.lost)} of {_count(ledger.acknowledged)} missing"
         for name, ledger in verdict.ledgers.items()
         if ledger.follows
+    ]
+
+
+def backlogs_of(verdict: StoredVerdict) -> list[FollowerDelay]:
+    return [check.facts.backlog for check in verdict.checks if check.facts.backlog.follower]
+
+
+def caught_up_text(verdict: StoredVerdict) -> str:
+    """For the `recovery` line. A follower that did not catch up has a finding with its delays."""
+    texts = []
+    for backlog in backlogs_of(verdict):
+        if backlog.caught_up_s is not None:
+            what = f"caught up within {backlog.caught_up_s:.1f} s" if backlog.caught_up_s else "kept up"
+            delays_s = {"before": backlog.before_s, "at worst": backlog.peak_s, "at the end": backlog.after_s}
+            delays = (f"{delay_text(delay_s)} {when}" for when, delay_s in delays_s.items() if delay_s is not None)
+            shown = ", ".join(delays) if backlog.peak_s >= 1 else delay_text(backlog.peak_s)
+            texts.append(f"{backlog.follower} {what} (delay {shown})")
+    return "; ".join(texts)
+
+
+def delay_series(verdict: StoredVerdict) -> list[dict[str, Any]]:
+    """The data of ledgers.js."""
+    normal_s = {backlog.follower: backlog.normal_s for backlog in backlogs_of(verdict)}
+    return [
+        {
+            "name": name,
+            "t": [at_s for at_s, _ in ledger.delays],
+            "delay_s": [delay_s for _, delay_s in ledger.delays],
+            "normal_s": normal_s.get(name),
+        }
+        for name, ledger in verdict.ledgers.items()
+        if ledger.delays
     ]
 
 

@@ -23,6 +23,7 @@ from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
+from swarmproof.report.topics.ledgers import backlogs_of
 from swarmproof.report.topics.load_account import classes_with_long_think_time, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
 from swarmproof.report.topics.remarks import was_often_overloaded
@@ -95,7 +96,8 @@ def _for_failures(contents: Contents) -> str:
         limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") and limit.phase in (None, DURING) for limit in limits
     ):
         return _for_slowdown(contents) or "nothing to fix within your limits"
-    if after_s and math.isfinite(limit_s := _MARGIN * after_s):
+    caught_up_s = [backlog.caught_up_s or 0.0 for backlog in backlogs_of(contents.stored)]
+    if after_s and math.isfinite(limit_s := _MARGIN * max([after_s, *caught_up_s])):
         return f"to fail on a longer outage, add --threshold {system.quote(f'recovery < {math.ceil(limit_s)}s')}"
     limit = f"{'fail' if total.failed else 'unknown'}_ratio < 1%"
     return f"to limit such requests, add --threshold {system.quote(limit)}"

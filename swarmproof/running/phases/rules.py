@@ -12,11 +12,13 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.faults.scheduling.engine import FaultProgress
+from swarmproof.judge.data.backlogs import Backlog, Course
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S, Deadline, recovery_deadline
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, Awaited
 from swarmproof.records.loads.demand import last_change_s
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run import phases
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.phases import CurrentPhase, Ending, Phase, phases_between
 from swarmproof.records.run.run_info import RunInfo
 
@@ -53,6 +55,8 @@ class LoadState:
     #: By ledger, the second of its last acknowledged write.
     last_writes: Mapping[str, int] = field(default_factory=dict)
     classes: Mapping[str, ClassAccount] = field(default_factory=dict)
+    #: As `ReadStatus.delays`.
+    delays: Mapping[str, tuple[float | None, Sequence[Sequence[int]]]] = field(default_factory=dict)
 
     @property
     def can_send(self) -> bool:
@@ -162,12 +166,23 @@ def _for_classes(state: LoadState) -> Iterator[_Wait]:
             yield _Wait(f"the schedule of {name_some(group.classes)}" if is_last else "", until_s)
 
 
+def _for_backlogs(state: LoadState, deadline_s: float) -> Iterator[_Wait]:
+    """A delay that seems to stay is watched for a while too, because a slow fall takes time to show."""
+    faults = [FaultPeriod.of(fault) for fault in state.faults.healed if fault.took_effect]
+    for name, (allowed_s, delays) in state.delays.items() if faults else ():
+        course = Backlog(delays, allowed_s, state.info, faults).course
+        if course not in (Course.NORMAL, Course.LATE):
+            limit_s = MAX_CLOSING_S if course in (Course.FALLING, Course.TOO_EARLY) else LATE_WATCH_S
+            yield _Wait(f"{name} to catch up", deadline_s + limit_s)
+
+
 def _for_recovery(state: LoadState, deadline: Deadline, requests: Awaited | None) -> Iterator[_Wait]:
     deadline_s = deadline.at_ns / NS_PER_S
     if requests:  # their records lag behind the clock, or stand still with a generator that hangs
         yield _Wait(requests.text, state.now_s if requests.is_capped else deadline_s + MAX_CLOSING_S)
     if state.faults.held:
         return
+    yield from _for_backlogs(state, deadline_s)
     if state.services_away:
         yield _Wait(f"{name_some(state.services_away)} to come back", deadline_s + LATE_WATCH_S)
     if idle := sorted(name for name, at_s in state.last_writes.items() if at_s * NS_PER_S < deadline.healed_ns):

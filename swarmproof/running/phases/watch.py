@@ -13,7 +13,7 @@ from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.run import phases
 from swarmproof.records.run.phases import CurrentPhase, Ending
-from swarmproof.records.run.read_protocol import end_load_file
+from swarmproof.records.run.read_protocol import ReadStatus, end_load_file
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.running.phases.logins import LoginWait
@@ -97,6 +97,7 @@ class PhaseWatch:
             has_users=bool(supervisor.progress.get("users")),
             services_away=supervisor.service_watch.coming_back(),
             last_writes=tail.store.evidence.last_writes,
+            delays=(ReadStatus.read(self._run) or ReadStatus()).delays,
             classes=tail.store.evidence.load.classes,
         )
         phase, ending = decide(self._state, lambda: self._examine(tail))

@@ -8,6 +8,7 @@ from swarmproof.core.registry import PluginError
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checker import Asked, Checker, checker_of, results_of_events, results_of_run
+from swarmproof.judge.checks.availability.backlogs import without_backlog
 from swarmproof.judge.checks.load.nodes import advice_for_failing_nodes
 from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, claim_for
 from swarmproof.judge.counterexamples.store_terms import explain_behind_application, explain_gone, explain_transactions
@@ -116,7 +117,7 @@ def _with_failing_nodes(case: Case, check: Assessment) -> Assessment:
 def _explained(case: Case, check: Assessment, checker: Checker) -> Assessment:
     """With what the store's documentation says about this loss, or this counterexample of transactions."""
     if checker.name == LEDGER:
-        check = _with_failing_nodes(case, check)
+        check = without_backlog(case, _with_failing_nodes(case, check))
         # A failover explains neither races nor duplicates, nor work that is late or was never started.
         is_loss = check.writes.lacks_stored_entries
         return check.with_explanation(explain_behind_application(case, f"{check.reason}.")) if is_loss else check

@@ -115,6 +115,11 @@ class FinalReadPhase:
         self._status.hold, self._status.hold_until_s = reason, time.monotonic() + at_most_s
         self._publish()
 
+    def publish_delays(self, ledger: str, allowed_s: float | None, delays: Sequence[Sequence[int]]) -> None:
+        """Tell the supervisor how far a follower is behind, so that the load can wait for it."""
+        self._status.delays[ledger] = allowed_s, delays
+        self._publish()
+
     def end_within(self, seconds: float) -> None:
         """Cut the reads short after that time. What they have not recorded by then is missing evidence."""
         self._deadline_s = min(self._deadline_s, time.monotonic() + seconds)

@@ -77,6 +77,7 @@ def _doubts_about(audit: Audit, resource: ResourceChecker | None) -> Iterator[Un
         yield Uncertainty(Cause.NOT_COMPARABLE, audit.obstacle)
         return
     yield from doubts.incomplete_records(audit)
+    yield from doubts.backlog(audit)
     yield from doubts.of_leader(audit)
     yield from doubts.injected(audit)
     yield from declarations.refused_deletions(audit)

@@ -52,6 +52,7 @@ class Cause(IntEnum):
     MISSING_SETUP = auto()
     LOST_WORKER = auto()
     EARLY_READ = auto()
+    BACKLOG = auto()
     WITHOUT_ID = auto()
     LEADER = auto()
     UNDECIDED = auto()

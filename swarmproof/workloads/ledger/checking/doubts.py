@@ -48,6 +48,18 @@ def incomplete_records(audit: Audit) -> Iterator[Uncertainty]:
         yield Uncertainty(Cause.EARLY_READ, Message(text), late)
 
 
+def backlog(audit: Audit) -> Iterator[Uncertainty]:
+    """A follower that was still catching up at the last read has lost only the writes that it had passed."""
+    if (since_ns := audit.how.pending_since_ns) is None:
+        return
+    if pending := [found for found in audit.of(LOST, LOST_EDITS, CAME_BACK) if found.step.return_ns >= since_ns]:
+        text = (
+            f"still catching up after {audit.how.watched_s:.0f} s, "
+            f"so {plural(len(pending), 'write')} may be late or lost"
+        )
+        yield Uncertainty(Cause.BACKLOG, Message(text, "raise within= to wait longer, or lower the load"), pending)
+
+
 def of_leader(audit: Audit) -> Iterator[Uncertainty]:
     """A follower's check is no more complete than that of the ledger it follows."""
     if (leader := audit.leader) is None:

@@ -14,7 +14,7 @@ from swarmproof.judge.kinds import DUPLICATES, LOST_WRITES, UNREAD_DATA
 from swarmproof.judge.run_events import Ints
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, grouped, lasting, plural, share
 from swarmproof.records.histories import ledgers as records
-from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, LateRead, Reading
+from swarmproof.records.histories.ledgers import DELETE, LEDGER, SAW, STOPPED, Delay, LateRead, Reading
 from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking import discrepancies as kinds
 from swarmproof.workloads.ledger.checking import doubts, evidence, indeterminate
@@ -165,6 +165,11 @@ def _results(audit: Audit, conclusion: Conclusion, outcomes: Ints) -> dict[str, 
         facts["orphan_refs"] = [audit.writes.refs[row] for row in audit.orphans.rows[:MAX_REFS]]
     if audit.edits and audit.edits.maybe_restored:
         facts["maybe_restored"] = audit.edits.maybe_restored
+    if backlog := conclusion.doubt(Cause.BACKLOG):
+        facts["pending"] = len(backlog.discrepancies)
+    if how.delays:
+        delays = (Delay(*fields) for fields in how.delays)
+        facts["delays"] = [[evidence.seconds(delay.at_ns, audit.asked), round(delay.seconds, 2)] for delay in delays]
     if late := _late_reads(audit):
         facts["late"] = max(read.writes for read in late)
     if how.reconnections is not None:

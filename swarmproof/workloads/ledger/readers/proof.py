@@ -18,6 +18,7 @@ from swarmproof.load.fleet.load_control.profiles import load_options
 from swarmproof.load.fleet.observing.observers import observing
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.records.histories.entry_values import Values, digest_of, fields_of
+from swarmproof.records.histories.event_tail import EventTail
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog
 from swarmproof.records.histories.operations import OK, HistoryError
@@ -26,10 +27,11 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectoryError
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
+from swarmproof.workloads.ledger.readers.delays import DelayMeter
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, describe
 from swarmproof.workloads.ledger.readers.read_pages import MAX_SAMPLED_ROWS, Sample
-from swarmproof.workloads.ledger.readers.read_writes import Write, first_changes, histories_of, writes_in
+from swarmproof.workloads.ledger.readers.read_writes import Write, cooperatively, first_changes, histories_of, writes_in
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 
 #: Faults wait this long plus `within`, from the start or from the latest request of a resource's proof. They wait
@@ -44,6 +46,7 @@ GRACE_S: Final = 5.0
 _CANDIDATES: Final = 500
 _LOOKUPS: Final = 3
 _BACKOFF: Final = 1.3
+_MIN_PAUSE_S: Final = 0.01
 #: The users may share this process, so the search for a first write gets about this share of the time.
 _SEARCH_SHARE: Final = 0.2
 
@@ -72,6 +75,8 @@ class Proof:
 
     def __init__(self, phase: FinalReadPhase, readers: Sequence[Reader], log: EventLog) -> None:
         self._phase, self._readers, self._log = phase, readers, log
+        self.meters = {reader: DelayMeter(reader) for reader in readers if reader.ledger.follows}
+        self._events = EventTail(phase.run)
         self._problems: dict[Reader, str] = {}
         #: The readers whose ledgers had no acknowledged write at their latest attempt.
         self._without_writes = set(readers)
@@ -143,6 +148,7 @@ class Proof:
         while pending and time.monotonic() < self._hold_until and self._pause(pause_s):
             began = time.monotonic()
             pending = self._prove_all(pending)
+            self._measure_delays()
             self._await_first_writes(pending)
             before, requests = requests, sum(driver.own_requests for driver in self._drivers)
             if requests > before:
@@ -155,10 +161,36 @@ class Proof:
             if problem := self._problems.get(reader):
                 self._phase.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
         pause_s = 1.0
-        while (pending or lists) and self._pause(pause_s):
+        while (pending or lists or self.meters) and self._measure_for(pause_s):
             lists = [reader for reader in lists if reader in pending or (reader.is_proved and self._sample(reader))]
             pending = self._prove_all(pending)
             pause_s *= _BACKOFF
+
+    def _measure_for(self, seconds: float) -> bool:
+        """As `_pause`, but the delays of the followers are measured meanwhile."""
+        until = time.monotonic() + seconds
+        while (now := time.monotonic()) < until:
+            due_at = min([until, *(meter.due_at for meter in self.meters.values() if meter.reader.is_proved)])
+            if not self._pause(max(due_at - now, _MIN_PAUSE_S)):
+                return False
+            self._measure_delays()
+        return self._pause(0)
+
+    def _measure_delays(self) -> None:
+        meters = self.meters.values()
+        if not (due := [meter for meter in meters if meter.reader.is_proved and meter.due_at <= time.monotonic()]):
+            return
+        try:
+            for event in cooperatively(self._events.read_new()):
+                for meter in meters:
+                    meter.note(event)
+        except HistoryError:  # the final read reports it
+            for meter in meters:
+                meter.due_at = math.inf
+            return
+        for meter in due:
+            meter.measure()
+            self._phase.publish_delays(meter.reader.ledger.name, meter.reader.allowed_s, meter.delays())
 
     def _pause(self, seconds: float) -> bool:
         """Whether the load still runs afterwards."""

@@ -130,6 +130,12 @@ class Reader:
         self._began, self._progress = 0.0, StallTimer()
         #: When the first read that showed its progress began.
         self._first_shown = 0.0
+        self._is_quiet = False
+
+    @property
+    def allowed_s(self) -> float | None:
+        """The time from a write until this ledger must have it; None without `within`."""
+        return None if self.ledger.within_s is None else self.ledger.within_s + self.lead_s
 
     def close(self) -> None:
         """The next read starts a new session and logs in again."""
@@ -167,8 +173,9 @@ class Reader:
         """Return False for a write whose message was sent before the listener began."""
         return self.listener is None or write.sent_ns >= self.began_ns
 
-    def read(self, writes: Sequence[Write], *, until_found: bool = False) -> Snapshot:
-        """`until_found`: abandon a long list once it has shown one of the writes."""
+    def read(self, writes: Sequence[Write], *, until_found: bool = False, is_quiet: bool = False) -> Snapshot:
+        """`until_found`: abandon a long list once it has shown one of the writes. `is_quiet`: show no progress."""
+        self._is_quiet = is_quiet
         if self.ledger.lookup is not None:
             with self._session(READ_S + PER_LOOKUP_S * len(writes)) as client:
                 return self._look_up(client, writes)
@@ -206,7 +213,7 @@ class Reader:
 
     def _advance(self, share: float) -> None:
         self._progress.restart()
-        if time.monotonic() - self._began > _SHORT_READ_S:
+        if time.monotonic() - self._began > _SHORT_READ_S and not self._is_quiet:
             self._first_shown = self._first_shown or self._began
             again = "" if self._first_shown == self._began else " again"
             advance(f"reading ledger {self.ledger.name}{again}", min(share, 1.0))

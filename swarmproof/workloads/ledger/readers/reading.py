@@ -17,6 +17,7 @@ from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
 from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
+from swarmproof.workloads.ledger.readers.delays import DelayMeter, Drain
 from swarmproof.workloads.ledger.readers.proof import Proof, proof_problem
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, problem_of
 from swarmproof.workloads.ledger.readers.read_pages import suspected_truncation
@@ -45,6 +46,8 @@ DRAIN_S: Final = 1.5
 _QUIET_S: Final = 0.4
 #: For how long a result may keep changing without `within`.
 SETTLE_S: Final = 30.0
+#: For how much longer than `within` a follower is read while it is catching up.
+CATCH_UP_S: Final = 120.0
 #: The time for retries if the reader has never worked.
 UNPROVED_S: Final = 3.0
 #: With more writes than this, only so many of the lookups that found their write are repeated until `within` ends.
@@ -73,6 +76,7 @@ class FinalRead:
         expected: Expectations | None = None,
         *,
         restarts: Sequence[tuple[int, int]] = (),
+        meter: DelayMeter | None = None,
     ) -> None:
         self._edits, self._restarts = expected or Expectations(), restarts
         reader.fields = self._edits.fields
@@ -90,7 +94,8 @@ class FinalRead:
         self._missing = 0
         self._series = ReadSeries()
         self._values = ValueSeries(self._edits, self._writes, with_deletions=not parent or reader.ledger.has_values)
-        self._lateness = Lateness(None if reader.ledger.within_s is None else self._within_s + reader.lead_s)
+        self._lateness = Lateness(reader.allowed_s)
+        self._meter, self._drain = meter, Drain(max(self._within_s, CONFIRM_S))
         for sample in (one for one in reader.samples if one.pages):
             self._lateness.add(sample.at_ns, (one for one in writes if not one.is_in(sample.values)), sample.pages)
         #: The keys that some read lacked, and how many reads in a row have had the present result.
@@ -175,12 +180,19 @@ class FinalRead:
             self._changed_at, self._agreeing = began, 0
         self._agreeing += 1
         self.snapshot, self._problem, self._expected, self._last_at = snapshot, None, expected, began
-        self._missing = sum(not snapshot.has(write) for write in expected)
+        missing = [write for write in expected if not snapshot.has(write)]
+        self._missing = len(missing)
+        if parent and pages:
+            self._drain.add(began, [*missing, *self._values.behind])
+            if is_first and self._meter:
+                self._meter.note_final_read(int(began * 1e9), expected, snapshot)
         has_orphans, is_behind = self._has_orphans(), bool(self._missing or self._values.behind)
         self._reads_past_deadline = self._reads_past_deadline + 1 if began >= self._deadline else 0
         may_be_stale = self._missing and self._series.has_disagreed and self._reads_past_deadline <= _CONFIRMING_READS
         if has_orphans and parent and began < parent._deadline and parent._within_s:
             self.is_settled = False  # their entries in the other ledger may still arrive
+        elif self._is_catching_up and began < self._deadline + CATCH_UP_S:
+            self.is_settled = False
         elif began >= self._deadline and not may_be_stale:
             self.is_settled, self.is_closed = True, is_behind
         elif self._within_s and (
@@ -190,6 +202,10 @@ class FinalRead:
         else:
             quiet_s = CONFIRM_S if is_behind or has_orphans else DRAIN_S if self._may_be_queued else _QUIET_S
             self.is_settled = began - self._changed_at > quiet_s
+
+    @property
+    def _is_catching_up(self) -> bool:
+        return self._drain.is_active(self._last_at)
 
     def _is_required(self, write: Write) -> bool:
         if not self.reader.can_find(write):
@@ -256,6 +272,8 @@ class FinalRead:
             text += f", and {behind} not as last edited"
         if self.is_settled:
             return f"final read {text}"
+        if self._is_catching_up and self._last_at >= self._deadline:
+            return f"{text}; still catching up, waiting up to {self._deadline + CATCH_UP_S - self._last_at:.0f} s"
         if not self._within_s:
             return f"{text}; reading again"
         left = f"{max(self._deadline - time.monotonic(), 0):.0f} s"
@@ -334,6 +352,9 @@ class FinalRead:
             listed_before=[one.ref for one in self._edits.adopted if one.ref in self.reader.baseline],
             reverted=_counted(self._values.reverted),
             reconnections=self.reader.listener.reconnections if self.reader.listener else None,
+            delays=self._meter.delays({write.ref for write in self._expected}) if self._meter else (),
+            allowed_s=self.reader.allowed_s,
+            pending_since_ns=self._drain.pending_since_ns() if self._is_catching_up else None,
         )
 
     def _outside(self) -> list[OutsideRequests]:
@@ -361,7 +382,7 @@ class FinalRead:
             return why
         if why := self._why_still_changing() or self._why_cut_off():
             return why
-        if reader.ledger.complete or self._first_at < self._changed_at == self._last_at:
+        if reader.ledger.complete or self._is_catching_up or self._first_at < self._changed_at == self._last_at:
             return None  # a list that still grows has reached no limit
         least = self.snapshot.rows + self._missing
         most = least + len(self._writes) - len(self._expected)
@@ -383,7 +404,9 @@ class FinalRead:
         )
 
     def _why_still_changing(self) -> Message | None:
-        if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not self._within_s:
+        if self._first_at < self._changed_at > self._last_at - CONFIRM_S and not (
+            self._within_s or self._is_catching_up
+        ):
             return Message(
                 f"the result was still changing after {SETTLE_S:g} s", "set within= if the work is asynchronous"
             )
@@ -480,8 +503,15 @@ class LedgerFinalReader(FinalReader):
             reader.prefixes = prefixes[reader.origin]
             reader.remove_from_baseline(writes[reader.origin])
             parent = reads[reader.ledger.follows.name] if reader.ledger.follows else None
+            meter = self._proof.meters.get(reader)
             reads[name] = FinalRead(
-                reader, writes[reader.origin], parent, faults_ns, expected[reader.origin], restarts=restarts
+                reader,
+                writes[reader.origin],
+                parent,
+                faults_ns,
+                expected[reader.origin],
+                restarts=restarts,
+                meter=meter,
             )
         return reads
 

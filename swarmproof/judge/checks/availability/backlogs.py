@@ -1,0 +1,105 @@
+"""One check for each ledger that follows another: is its delay after the faults as it was before them?"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pkgutil import resolve_name
+from typing import Any, Final
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.availability.outages import Recovery, late_recovery
+from swarmproof.judge.data.backlogs import Backlog, Course, FollowerDelay, delay_text
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
+from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.verdict import VALID
+from swarmproof.records.histories.ledgers import LATE_ENTRIES, LEDGER
+from swarmproof.records.run.observations import Observation, tolerate_options
+from swarmproof.records.workloads import installed
+
+_RUN_LONGER: Final = "let the load go on after the heal; without a run time it lasts until this is decided"
+#: Why the recovery is undecided, and the next step.
+_UNDECIDED: Final = {
+    Course.FALLING: ("was still catching up when the load ended", _RUN_LONGER),
+    Course.TOO_EARLY: ("had not yet caught up when the load ended", _RUN_LONGER),
+    Course.HIGHER_LOAD: ("did not catch up, but the load was higher than before", "inject the fault at a steady load"),
+}
+
+
+def assess(case: Case) -> Iterator[Assessment]:
+    for name, backlog in backlogs_of(case).items():
+        figures = backlog.figures(name)
+        yield Assessment(
+            f"backlog {name}",
+            [Finding.of(liveness.NAME, VALID, f"{name}: {_before_and_after(figures)}", subject=name)],
+            {"backlog": figures.to_json()},
+            observations=() if backlog.course is Course.NORMAL else (_observation(case, name, backlog),),
+            family=liveness.NAME,
+        )
+
+
+def backlogs_of(case: Case) -> dict[str, Backlog]:
+    """Return the followers whose delay was measured around a fault. A reader in doubt, as of one page, shows none."""
+    if not case.fault_periods:
+        return {}
+    ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
+    if LEDGER in case.events.others:
+        ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
+    found = {
+        name: Backlog(ledger.read.how.delays, ledger.read.how.allowed_s, case.info, case.fault_periods)
+        for name, ledger in ledgers.items()
+        if ledger.read and not ledger.problem
+    }
+    return {name: backlog for name, backlog in found.items() if backlog.is_measured}
+
+
+def with_catching_up(case: Case, recovery: Recovery) -> Recovery:
+    """Extend the recovery time of the requests until the delay of every follower was normal."""
+    for name, backlog in backlogs_of(case).items():
+        figures = backlog.figures(name)
+        recovery = recovery._replace(at_least_s=max(recovery.at_least_s or 0.0, figures.at_least_s))
+        if figures.caught_up_s is None:
+            recovery = recovery._replace(seconds=None, remark=f": {name} had not caught up when the load ended")
+        elif recovery.seconds is not None and figures.caught_up_s > recovery.seconds:
+            recovery = recovery._replace(seconds=figures.caught_up_s, remark=f" (until {name} had caught up)")
+    return recovery
+
+
+def without_backlog(case: Case, check: Assessment) -> Assessment:
+    """Entries that are late because of a fault's backlog concern the recovery, and not whether the data was kept."""
+    observations = []
+    for found in check.observations:
+        backlog = backlogs_of(case).get(found.subject) if found.kind == LATE_ENTRIES else None
+        if not (backlog and backlog.covers(found.from_ns or 0)) or Accounting(case).explanation(found):
+            observations.append(found)
+        elif backlog.course not in (Course.STAYS, Course.LATE):  # otherwise `assess` reports it
+            observations.append(replace(found, kind=LATE_RECOVERY, next_step="raise within=, or add --tolerate late"))
+    return replace(check, observations=tuple(observations))
+
+
+def _observation(case: Case, name: str, backlog: Backlog) -> Observation:
+    delays = _before_and_after(backlog.figures(name))
+    if backlog.course is Course.STAYS:
+        kind, text = NO_RECOVERY, f"did not catch up: {delays}"
+        step = (
+            f"check that the workers of {name} run, and can do more than the load asks of them; "
+            f"if the delay is acceptable, add {tolerate_options('late', [name])}"
+        )
+    elif backlog.course is Course.LATE:
+        last = backlog.late_periods[-1][-1]
+        deadline = backlog.deadline_of(last)
+        late = late_recovery((last.at_ns - deadline.healed_ns) / NS_PER_S, deadline.within_s)
+        kind, text, step = LATE_RECOVERY, late.sentence, late.next_step
+    else:
+        why, step = _UNDECIDED[backlog.course]
+        kind, text = UNPROVEN_RECOVERY, f"{why}: {delays}"
+    as_late = Observation(LATE_ENTRIES, name, f"{name} {text}", next_step=step)
+    # A plan that tolerates late entries accepts a backlog too.
+    return as_late if Accounting(case).explanation(as_late) else replace(as_late, kind=kind)
+
+
+def _before_and_after(figures: FollowerDelay) -> str:
+    before = "" if figures.before_s is None else f"{delay_text(figures.before_s)} before the fault, and "
+    return f"its delay was {before}{delay_text(figures.after_s)} at the end"

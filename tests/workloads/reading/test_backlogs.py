@@ -1,0 +1,233 @@
+"""A follower's delay and final read in virtual time, against the time at which each job is done."""
+
+import math
+from types import SimpleNamespace
+
+import pytest
+
+from swarmproof.faults.scheduling.engine import FaultProgress
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability import backlogs
+from swarmproof.judge.checks.availability.outages import Recovery
+from swarmproof.judge.data.backlogs import Backlog, Course
+from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
+from swarmproof.records.histories.event_tail import EventTail
+from swarmproof.records.histories.events import RecordedEvent, read_events
+from swarmproof.records.histories.ledgers import LATE_ENTRIES, Delay, LateRead
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord, append_fault
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.running.phases.rules import LoadState, decide
+from swarmproof.workloads.ledger.readers import delays, reading
+from swarmproof.workloads.ledger.readers.read_writes import Write
+from tests.workloads.reading.test_reader import reader_with
+from tests.workloads.test_ledger_checker import Shop
+
+S = 10**9
+PAUSE = FaultRecord(1, "pause", "worker", requested_ns=10 * S, effect_ns=10 * S, healed_ns=20 * S, took_effect=True)
+
+
+def series(delay_s, end_s=45, *, start_s=0, writes=lambda at: 10 * at):
+    return [Delay(at * S, round((at - delay_s(at)) * S), writes(at)) for at in range(start_s, end_s)]
+
+
+def paused(fall, usual_s=0):
+    """The delay grows during the pause, and then falls by so much each second."""
+    return lambda at: usual_s + max(0, min(at - 10, 10 - fall * (at - 20)))
+
+
+def step(before_s, after_s, at_s=10):
+    return lambda at: before_s if at < at_s else after_s
+
+
+COURSES = {
+    "no headroom": (series(paused(0)), 3, Course.STAYS),
+    "no headroom, below within": (series(paused(0)), 15, Course.STAYS),
+    "headroom": (series(paused(2)), 3, Course.NORMAL),
+    "past the deadline, below within": (series(paused(0.4)), 15, Course.NORMAL),
+    "past the deadline and within": (series(paused(0.4)), 3, Course.LATE),
+    "falling": (series(paused(0.2)), 15, Course.FALLING),
+    "a fall that may be noise": (series(paused(0.1), 35), 15, Course.STAYS),
+    "one low measurement": (series(lambda at: 5 if at == 44 else paused(0)(at)), 15, Course.STAYS),
+    "falling too slowly": (series(paused(0.04), 100), 15, Course.STAYS),
+    "before the deadline": (series(paused(0), 28), 3, Course.TOO_EARLY),
+    "a dead worker": (series(paused(-1)), 15, Course.STAYS),
+    "a dead worker without within": (series(paused(-1)), None, Course.STAYS),
+    "a batch may still come": (series(paused(-1)), 60, Course.TOO_EARLY),
+    "waiting for the next batch": (series(lambda at: max(0, at - 25)), 60, Course.NORMAL),
+    "falling behind later": (series(lambda at: max(0, at - 22) / 2), 60, Course.STAYS),
+    "a short wait at the end": (series(step(0, 3, 40)), 15, Course.NORMAL),
+    "an unrelated wait that ends": (series(lambda at: 5 * (32 < at < 43)), 3, Course.NORMAL),
+    "a small change": (series(step(0.1, 1.5)), 15, Course.NORMAL),
+    "a long delay, a little longer": (series(step(6, 9)), 60, Course.NORMAL),
+    "the same beyond within": (series(step(6, 9)), 7, Course.STAYS),
+    "as long as once before": (series(lambda at: 5 * (at > 7)), 15, Course.NORMAL),
+    "a higher load": (series(paused(0), writes=lambda at: at * at), 15, Course.HIGHER_LOAD),
+    "after a spike": (series(paused(0), writes=lambda at: at + 9 * min(max(at, 10), 20)), 15, Course.STAYS),
+    "users that started late": (series(paused(0), writes=lambda at: 10 * max(0, at - 5)), 15, Course.STAYS),
+    "a baseline of one measurement": (series(paused(0), start_s=9), 15, Course.STAYS),
+    "no baseline, beyond within": (series(paused(0), start_s=21), 3, Course.STAYS),
+    "no baseline, below within": (series(paused(0), start_s=21), 15, Course.NORMAL),
+}
+
+
+@pytest.mark.parametrize(("measured", "within_s", "course"), COURSES.values(), ids=COURSES)
+def test_course(measured, within_s, course):
+    assert Backlog(measured, within_s, RunInfo(), [FaultPeriod.of(PAUSE)]).course is course
+
+
+@pytest.mark.parametrize(("deadline_s", "course"), [(10, Course.LATE), (25, Course.NORMAL)])
+def test_a_stated_deadline_applies_whatever_within_allows(deadline_s, course):
+    info = RunInfo.from_json({"evidence": {"recovery_within_s": deadline_s}})
+    assert Backlog(series(paused(0.4)), 15, info, [FaultPeriod.of(PAUSE)]).course is course
+
+
+def test_a_later_fault_does_not_excuse_a_late_recovery():
+    faults = [FaultPeriod.of(PAUSE), FaultPeriod("kill db", 50 * S, 50 * S, 51 * S)]
+    backlog = Backlog(series(paused(0.4), 70), 3, RunInfo(), faults)
+    assert (backlog.course, backlog.figures("mails").caught_up_s) == (Course.LATE, 30)
+
+
+def stored(folder, measured, *, late_s=None, tolerate=(), allowed_s=3, **how):
+    shop = Shop(folder)
+    shop.run.write_json("run.json", {"tolerate": ["nothing-at-risk", *tolerate]})
+    append_fault(shop.run, PAUSE)
+    shop.write("ab")
+    shop.read("ab")
+    late = [LateRead(late_s * S, (late_s + 3) * S, 1, "a", 0)] if late_s else []
+    shop.read("ab", "mails", follows="orders", delays=measured, allowed_s=allowed_s, late=late, **how)
+    shop.orders._replace(name="mails").declare(within_s=3, follows="orders")
+    return shop
+
+
+@pytest.mark.parametrize(
+    ("measured", "options", "kinds"),
+    [
+        (series(paused(0)), {"late_s": 50}, [NO_RECOVERY]),
+        (series(paused(0)), {"late_s": 2}, [LATE_ENTRIES, NO_RECOVERY]),
+        (series(paused(0)), {"late_s": 50, "tolerate": ["unrecovered"]}, []),
+        (series(paused(0)), {"doubt": "one page"}, []),
+        (series(paused(0.2)), {}, [UNPROVEN_RECOVERY]),
+        (series(paused(0.2)), {"late_s": 50}, [LATE_RECOVERY, UNPROVEN_RECOVERY]),
+        (series(paused(0.2)), {"late_s": 50, "tolerate": ["late{mails}"]}, []),
+        (series(paused(0.4)), {"late_s": 31}, [LATE_RECOVERY]),
+        (series(paused(2)), {"late_s": 40}, [LATE_ENTRIES]),
+        (series(paused(0), 9), {}, []),
+    ],
+)
+def test_findings(tmp_path, measured, options, kinds):
+    checks = stored(tmp_path, measured, **options).judge(write=False).assessments
+    rulings = [ruling for check in checks for ruling in check.rulings if ruling.subject == "mails"]
+    assert [ruling.kind for ruling in rulings if not ruling.explained_by] == kinds
+
+
+def test_without_a_baseline_or_within_nothing_is_claimed(tmp_path):
+    shop = stored(tmp_path, series(paused(0), start_s=21), allowed_s=None)
+    assert not backlogs.backlogs_of(Case.of_run(shop.run))
+
+
+@pytest.mark.parametrize(
+    ("fall", "requests_s", "bounds_s"), [(0, 1, (34, None)), (2, 1, (13, 14)), (2, 20, (20, 20)), (2, None, (13, None))]
+)
+def test_the_recovery_time_includes_catching_up(tmp_path, fall, requests_s, bounds_s):
+    case = Case.of_run(stored(tmp_path, series(paused(fall))).run)
+    recovery = backlogs.with_catching_up(case, Recovery(requests_s, "", requests_s))
+    assert (recovery.at_least_s, recovery.seconds) == bounds_s
+
+
+@pytest.mark.parametrize(("fall", "end_s"), [(2, 31), (0.1, 101), (0, 60)])
+def test_the_load_goes_on_while_the_delay_falls(fall, end_s):
+    def has_ended(now_s):
+        measured = {"mails": (15, series(paused(fall), now_s))}
+        state = LoadState(now_s, 0, RunInfo(), FaultProgress(healed=[PAUSE]), delays=measured)
+        return decide(state, lambda: None)[1].cause
+
+    assert next(filter(has_ended, range(31, 200))) == end_s
+
+
+@pytest.mark.parametrize(("found", "verdict", "lost"), [("ab", "unknown", None), ("a", "invalid", 1)])
+def test_writes_that_are_still_queued_are_undecided(tmp_path, found, verdict, lost):
+    shop = Shop(tmp_path)
+    shop.write("abcd")
+    shop.read("abcd")
+    since_ns = next(event.return_ns for event in read_events(shop.run) if event.value == "c")
+    shop.read(found, "mails", follows="orders", pending_since_ns=since_ns)
+    mails = next(check for check in shop.judge().assessments if check.name == "ledger mails")
+    assert (mails.verdict, mails.evidence["lost"], mails.evidence["pending"]) == (verdict, lost, 2)
+
+
+class Worker:
+    """Ten writes a second for 40 s. `done` gives the time of each job by its number."""
+
+    def __init__(self, monkeypatch, done, kind, within_s=3):
+        self.now, self.calls = 0.0, 0
+        for module in (reading, delays):
+            monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: self.now))
+        self.writes = [Write(f"r{number:03}", None, "ok", number * S // 10) for number in range(400)]
+        self.done = {write.ref: done(number) for number, write in enumerate(self.writes)}
+        self.reader = reader_with(**{kind: getattr(self, kind)}, within_s=within_s)
+        self.reader.began_ns = 0
+
+    def read(self, _):
+        self.calls += 1
+        return [ref for ref, at in self.done.items() if at <= self.now]
+
+    def lookup(self, _, key):
+        self.calls += 1
+        return self.done.get(key, math.inf) <= self.now
+
+    def final_read(self):
+        self.now = 40.0
+        parent = reading.FinalRead(reader_with(read=lambda _: list(self.done)), self.writes, None, [])
+        parent.poll()
+        read = reading.FinalRead(self.reader, self.writes, parent, [])
+        while not read.is_settled:
+            self.now += 2
+            read.poll()
+        assert (read.error, read._doubt()) == ("", None)
+        return len(self.writes) - len(read.snapshot.found), read._with_findings(reading.Reading()).pending_since_ns
+
+
+@pytest.mark.parametrize(("kind", "within_s"), [("read", 3), ("lookup", 3), ("read", None)])
+@pytest.mark.parametrize("lost", [(), (7, 200, 398)])
+def test_the_final_read_waits_for_a_backlog(monkeypatch, kind, within_s, lost):
+    worker = Worker(monkeypatch, lambda number: math.inf if number in lost else number / 5, kind, within_s)
+    assert worker.final_read() == (len(lost), None)
+    assert worker.now <= 86
+
+
+@pytest.mark.parametrize("is_in_order", [True, False])
+def test_the_wait_is_bounded_and_accuses_no_queued_write(monkeypatch, is_in_order):
+    worker = Worker(monkeypatch, lambda number: number if is_in_order else 400 - number, "read")
+    _, since_ns = worker.final_read()
+    assert worker.now == pytest.approx(45 + reading.CATCH_UP_S, abs=2)
+    assert all(write.at_ns >= since_ns for write in worker.writes if worker.done[write.ref] > worker.now)
+    assert (since_ns > 0) is is_in_order
+
+
+@pytest.mark.parametrize(("kind", "calls"), [("read", 1), ("lookup", 10)])
+def test_the_delay_is_measured_with_few_reads_despite_a_lost_write(monkeypatch, kind, calls):
+    worker = Worker(monkeypatch, lambda number: math.inf if number == 20 else number / 10 + 10 * (number >= 100), kind)
+    meter = delays.DelayMeter(worker.reader)
+    for second in range(1, 41):
+        for write in worker.writes[10 * second - 10 : 10 * second]:
+            meter.note(RecordedEvent("w", 1, "ledger", "write", "orders", write.ref, write.at_ns, write.at_ns, "ok"))
+        worker.now, worker.calls = second, 0
+        meter.measure()
+        assert worker.calls <= calls
+        assert meter.due_at == second + 1
+        assert 0 <= paused(0)(second) - meter.delays()[-1].seconds < 1
+    assert not any(delay.seconds for delay in meter.delays(required=()))
+
+
+def test_a_file_of_events_can_be_followed_at_any_byte(tmp_path):
+    shop = Shop(tmp_path)
+    shop.write("a")
+    shop.write("b", server_id="7")
+    shop.write("c", "fail")
+    shop.log.close()
+    path, tail, seen = shop.run.events_dir / "w.msgpack", EventTail(shop.run), []
+    data = path.read_bytes()
+    for size in range(len(data) + 1):
+        path.write_bytes(data[:size])
+        seen += tail.read_new()
+    assert [event[:9] for event in seen] == [event[:9] for event in read_events(shop.run)]
