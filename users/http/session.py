@@ -21,6 +21,7 @@ from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
+from swarmproof.records.tracking.redirect_hops import FOLLOWING, count_hop
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.checks import judge
@@ -307,6 +308,10 @@ class FastHttpSession(SessionState):
                 never_began(recording.operation(manner.name), intended_ns, monotonic_ns(), is_timeout=True)
             raise
         finally:
+            if trip.history and (hop := FOLLOWING.pop(getcurrent(), None)):
+                status = response.status_code if response is not None else None if failure is None else 0
+                if end := hop.end(status):
+                    count_hop(recording.operation(manner.name), hop, end)
             for why in trip.resends:
                 observe_resend(recording.operation(manner.name), why)
         return_ns = trip.return_ns or monotonic_ns()
@@ -403,8 +408,10 @@ class FastHttpSession(SessionState):
     @staticmethod
     def _without_answer(trip: Trip, failure: RequestFailure) -> Response:
         """Return the `Response` of a request that got none: its status is 0, and `error` is the failure."""
-        response = Response.of(trip.template, None, None, 0, 0)
-        response.sent_body, response.error = trip.body, failure
+        response = Response.of(trip.last[0], None, None, 0, 0)
+        response.sent_body, response.error = trip.last[1], failure
+        if trip.history:
+            response.earlier_hops = trip.history, trip.body
         return response
 
 

@@ -38,6 +38,7 @@ from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
 from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.tracking.redirect_hops import FOLLOWING
 from swarmproof.records.tracking.script_objects import attribute_of
 
 #: After a step has taken this long, the next class starts.
@@ -240,6 +241,8 @@ class ClassRehearsal:
             return
         step.result.may_need_others = is_idle
         overslept = f"was stopped after sleeping for {step.slept_s:.0f} s; if it needs longer, raise --task-timeout"
+        if hop := FOLLOWING.get(greenlet):
+            lines = [f"its request was redirected, and {hop.line} got no reply", *lines]
         if not step.has_overslept:
             step.fail("\n".join([f"did not return within {limit} (--task-timeout), and was stopped", *lines]))
         elif step.is_task:  # a task may loop for the whole run, whereas a hook must end

@@ -22,6 +22,7 @@ from swarmproof.records.measurements.roles import Role, is_connection_attempt, i
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.control_counts import CountsByProcess
+from swarmproof.records.service.hop_counts import HopCounts
 from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.routes import Redirects
 from swarmproof.records.tracking.greenlet_state import greenlet_state
@@ -254,6 +255,7 @@ class Evidence:
         self.load = LoadAccount()
         self.interruptions = Interruptions()
         self.redirects = Redirects()
+        self.hops = HopCounts()
         self.stalls = Stalls()
         self.counts = CountsByProcess()
         self._taken: dict[str, set[str]] = {}
@@ -490,7 +492,7 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
-        for name in ("streams", "load", "interruptions", "redirects", "counts"):
+        for name in ("streams", "load", "interruptions", "redirects", "hops", "counts"):
             if part := getattr(self, name).take():
                 taken[name] = part
         if self.load.unattributed:
@@ -548,6 +550,7 @@ class Evidence:
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.streams.add(taken.get("streams", {}), shift_s)
         self.redirects.add(taken.get("redirects", []), shift_s)
+        self.hops.add(taken.get("hops", ()))
         self.counts.add(taken.get("counts", {}))
         self.load.unattributed += int(taken.get("unattributed", 0))
         self.refused.update(_counts(taken.get("refused", {})))

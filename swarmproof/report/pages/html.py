@@ -51,6 +51,7 @@ _REMARKS = {
     "leftover": "Left behind",
     "reply": "Reply",
     "failed": "Failed requests",
+    "redirect": "After a redirect",
     "script": "Error in the script",
 }
 _MOST_REMARKS = 2

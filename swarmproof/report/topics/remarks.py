@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import and_more, name_some
@@ -11,6 +12,7 @@ from swarmproof.judge.checks.generator import was_bottleneck
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.service.hop_counts import HopEnd
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
@@ -50,6 +52,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "example": [_example(contents, problems)],
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
+        "redirect": list(islice(bad_hops(contents), 2)),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
@@ -112,6 +115,16 @@ def _failed_requests(contents: Contents, shown: int) -> list[str]:
         texts.append(f"{count(totals.pop(reason))} × {names}: {with_replies(reason, replies)}")
     texts[-1] += _others(sum(totals.values()))
     return texts
+
+
+def bad_hops(contents: Contents) -> Iterator[str]:
+    """A slow hop matters only in an outage, and a failed one unless the script has accepted its status."""
+    liveness = contents.stored.check("liveness").facts
+    in_outage = {row.name for row in liveness.requests if row.outage_s}
+    failed = {f"{row.type} {row.operation}" for row in contents.info.load.errors}
+    for hop, number in contents.latency.evidence.hops.most_common():
+        if hop.end is HopEnd.HUNG or hop.operation in (in_outage if hop.end is HopEnd.SLOW else failed):
+            yield f"{count(number)} × {hop.operation} was redirected, and then {hop.request} {hop.end}"
 
 
 def _reply_before_exception(contents: Contents) -> str:

@@ -5,13 +5,17 @@ a new one, if doing it twice does no harm (GET, HEAD, OPTIONS, TRACE, PUT, DELET
 Locust's own client. If the server had received the request, or `max_retries` repeats it, the run observes that.
 """
 
+from time import monotonic_ns
 from typing import Any, Final
+
+from gevent import getcurrent
 
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import DROPPED
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.records.tracking.call_log import LISTENERS, log_for
+from swarmproof.records.tracking.redirect_hops import FOLLOWING, Hop
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text
@@ -134,6 +138,7 @@ class RoundTrips:
                 answer.stream.close()
             trip.history.append((template, answer))
             template, body = trip.last = self._redirected(template, body, answer)
+            FOLLOWING[getcurrent()] = Hop(template.method, template.url, monotonic_ns())
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""

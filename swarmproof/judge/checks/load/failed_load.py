@@ -91,7 +91,7 @@ class FailedLoad:
         for user_class in (row for row in self._classes if row.name not in holding):
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
-                what = "got no reply" if self._only_waited(names) else "never worked"
+                what = "got no reply" if self._only_waited(names) and not self._failing_hop(names) else "never worked"
                 text = f"{user_class.name} {what}: {self._describe(names, user_class.recorded.requests)}"
                 next_step = self._remedy(user_class.name) or self._next_step(names, self._subjects(names))
                 yield Observation(FAILED_CLASS, user_class.name, text, next_step=next_step)
@@ -197,7 +197,8 @@ class FailedLoad:
         step = self._next_step(names, subjects, self._limit_option()) if unexpected else ""
         for failure in failures:
             who = f" for {failure.class_name}" if failure.class_name else ""
-            what = "got no reply" if self._only_waited(failure.names) else "never succeeded"
+            is_unanswered = self._only_waited(failure.names) and not self._failing_hop(failure.names)
+            what = "got no reply" if is_unanswered else "never succeeded"
             text = f"{failure.subject} {what}{who} in {grouped(failure.attempts)} attempts"
             if failure.names[1:] and _folded_row(failure.subject) in self._all:
                 text += f", not counting those under {OTHER_NAMES}"
@@ -265,7 +266,7 @@ class FailedLoad:
         if self._only_waited(names):
             return (
                 f"if {name_some(subjects, 2)} is meant to wait, as a long poll is, run longer than it waits or add "
-                f"{tolerances}; otherwise see in the server's log why it hangs"
+                f"{tolerances}; otherwise see in the server's log why {self._failing_hop(names) or 'it'} hangs"
             )
         if all(map(is_folded, subjects)):
             return f"{ADVICE}; if these failures are expected, add {tolerances}"
@@ -299,6 +300,14 @@ class FailedLoad:
         return f"{name_some(self._subjects(names), 2)} had no success in {attempts}: {self._usual_error(names)}"
 
     def _usual_error(self, names: Collection[str] | None) -> str:
+        hop = self._failing_hop(names or self._all)
+        return (f"after a redirect to {hop}, " if hop else "") + self._usual_message(names)
+
+    def _failing_hop(self, names: Collection[str]) -> str:
+        attempts = sum(self._attempts(name, self._latency.outcomes(name)) for name in names)
+        return self._latency.evidence.hops.to_blame(names, attempts)
+
+    def _usual_message(self, names: Collection[str] | None) -> str:
         errors = [row for row in self._case.info.load.errors if names is None or f"{row.type} {row.operation}" in names]
         if names and self._only_waited(names):
             longest_s = max(self._unanswered[name][1] for name in names) / 1e6

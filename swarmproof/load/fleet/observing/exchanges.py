@@ -18,6 +18,7 @@ from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_ran
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
 from swarmproof.load.locust_adapter.frames import response_of_event
+from swarmproof.load.locust_adapter.http_clients.in_flight import failed_hop_of
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
@@ -79,6 +80,7 @@ class RawExchange:
         # The class is asked, because a proxy object has every attribute, and calling one may send a request.
         self._is_ours = hasattr(type(response), "received_body")
         self._is_http = self._is_ours or _is_stock_response(response)
+        self._failed_hop = failed_hop_of(response) if self._is_http else None
         #: An RPC reply as it arrived.
         self._message = attribute_of(response, "received_message")
         if not isinstance(self._message, str | bytes | bytearray | dict | list | tuple):
@@ -236,6 +238,8 @@ class RawExchange:
 
         requests = self._requests()
         lines = dict.fromkeys(_request_line(*request, credentials) for request in (*requests[:1], *requests[-1:]))
+        if hop := self._failed_hop:
+            lines = dict.fromkeys([f"{self._method} {self._name}", *lines] if self.status else [*lines, hop.line])
         body = self.body if is_detailed else None
         return Exchange(
             request=line(" -> ".join(lines) or f"{self._method} {self._name}"),

@@ -48,6 +48,7 @@ from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
+from swarmproof.records.tracking.redirect_hops import FOLLOWING, Hop, count_hop
 from swarmproof.records.tracking.stream_life import leave_all, never_began
 from swarmproof.records.tracking.user_life import count_foreign_request, life_of
 
@@ -90,6 +91,8 @@ _is_tracking = False
 _request_event: EventHook | None = None
 #: The attribute of a response in `ControlCounts.withheld`, until its block ends: whether it had an error.
 _WITHHELD: Final = "_swarmproof_withheld"
+#: The attribute of a response whose last `Hop` went wrong. A with-block reports it after the request has ended.
+_LAST_HOP: Final = "_swarmproof_hop"
 
 
 def mark_reported(greenlet: Any = None) -> bool:
@@ -120,6 +123,7 @@ def cancel_remaining() -> None:
 def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
+        _end_hop(greenlet, request, None)
         control_counts.sent += 1
         recorder.evidence.heard.add(operation)
         due_ns = request.call_ns - note_request(greenlet, request.call_ns)
@@ -171,6 +175,8 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
             raise
         finally:
             _in_flight.pop(greenlet, None)
+            if FOLLOWING and greenlet in FOLLOWING:
+                _end_hop(greenlet, sent, response)
             LATEST_REPLY.keep((greenlet, method, name or url, sent.call_ns, None if is_streamed else response))
             self._idle_since_ns = time.monotonic_ns()
             if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
@@ -200,6 +206,58 @@ def _record_resends(sent: _Request, response: Any, failed: list[str]) -> None:
     is_answered = response is not None and response.status_code
     for why in filter(None, failed if is_answered else failed[:-1]):
         observe_resend(sent.operation(), why)
+
+
+@bookkeeping
+def _end_hop(greenlet: Any, sent: _Request, response: Any) -> None:
+    status = None if response is None else response.status_code or 0
+    if (hop := FOLLOWING.pop(greenlet, None)) and (end := hop.end(status)):
+        count_hop(sent.operation(), hop, end)
+        if isinstance(response, fasthttp.ResponseContextManager):  # a copy of the event's response
+            setattr(response.request_meta["response"], _LAST_HOP, hop)
+
+
+def failed_hop_of(response: Any) -> Hop | None:
+    """Return the redirect in which a request of FastHttpUser has failed. Its response knows only one of the two."""
+    if (
+        not isinstance(response, fasthttp.FastResponse | fasthttp.ErrorResponse)
+        or 0 < (response.status_code or 0) < 400
+    ):
+        return None
+    return getattr(response, _LAST_HOP, None) or FOLLOWING.get(getcurrent())
+
+
+def _tracking_redirect(rebuild_auth: Callable[..., Any]) -> Callable[..., Any]:
+    """requests calls this only for a redirect, when it has prepared the next request."""
+
+    def tracked(self: Any, prepared_request: Any, response: Any) -> Any:
+        if (greenlet := getcurrent()) in _in_flight:
+            earlier = FOLLOWING[greenlet].history if greenlet in FOLLOWING else ()
+            history = earlier if response in earlier else (*earlier, response)  # later hops are prepared twice
+            FOLLOWING[greenlet] = Hop(prepared_request.method, prepared_request.url, time.monotonic_ns(), history)
+        return rebuild_auth(self, prepared_request, response)
+
+    return tracked
+
+
+def _tracking_fast_redirect(redirect: Callable[..., Any]) -> Callable[..., Any]:
+    def tracked(self: Any, *arguments: Any, **named: Any) -> None:
+        redirect(self, *arguments, **named)
+        if (greenlet := getcurrent()) in _in_flight:
+            FOLLOWING[greenlet] = Hop(self.method, str(self.url), time.monotonic_ns())
+
+    return tracked
+
+
+def _keeping_history(initialize: Callable[..., Any]) -> Callable[..., Any]:
+    """Locust makes this response after an error. Without a history, it would name the request after its last hop."""
+
+    def tracked(self: Any, *arguments: Any, **named: Any) -> None:
+        initialize(self, *arguments, **named)
+        if hop := FOLLOWING.get(getcurrent()):
+            self.history = list(hop.history)
+
+    return tracked
 
 
 def _has_timed_out(response: Any) -> bool:
@@ -367,6 +425,9 @@ def _wrap_clients() -> None:
         (ConnectionPool, "release_socket", _tracking_release),
         (fasthttp.LocustUserAgent, "_handle_error", _tracking_error),
         (Retry, "increment", _tracking_retry),
+        (clients.HttpSession, "rebuild_auth", _tracking_redirect),
+        (clients.ResponseContextManager, "__init__", _keeping_history),
+        (fasthttp.FastRequest, "redirect", _tracking_fast_redirect),
     ):
         wrap(owner, name, tracking)
 

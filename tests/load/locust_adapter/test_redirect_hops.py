@@ -1,0 +1,137 @@
+"""Each HTTP client names the hop of a redirect that hung or failed, under the script's request."""
+
+import subprocess
+import sys
+import time
+
+import pytest
+
+from swarmproof.records.service.hop_counts import BadHop, HopCounts, HopEnd
+from swarmproof.records.tracking.redirect_hops import Hop
+from swarmproof.report.contents import read_contents
+from swarmproof.report.topics.remarks import bad_hops
+from tests.support.real_runs import count_in, real_run
+
+TOKEN = "Zk8qP2vX7mLw4RtY9bNc3HdJ"
+SERVER = f"""
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        _, first, second, *_ = self.path.split("/")
+        time.sleep(300 * (first == "hangs"))
+        self.close_connection = first == "drops"
+        if first != "drops":
+            self.send_response(dict(signin=302, via=302, fails=500).get(first, 200))
+            last = f"/{{second}}/{TOKEN}?token=hunter2hunter2"
+            self.send_header("Location", f"/via/{{second}}" if first == "signin" else last)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    do_POST = do_GET
+
+server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+print(server.server_port, flush=True)
+server.serve_forever()
+"""
+SCRIPT = """
+import locust, swarmproof
+
+class Waiting({client}):
+    @locust.task
+    def sign_in(self):
+        self.client.post("/signin/hangs")
+
+class Failing({client}):
+    wait_time = locust.constant(0.3)
+
+    @locust.task
+    def sign_in(self):
+        self.client.post("/signin/drops")
+        with self.client.post("/signin/fails", catch_response=True):
+            pass
+        self.client.post("/signin/unfollowed", allow_redirects=False)
+        self.client.get("/fails/directly")
+        self.client.post("/signin/works")
+"""
+each_client = pytest.mark.parametrize(
+    ("client", "options"),
+    [
+        ("locust.HttpUser", []),
+        ("locust.HttpUser", ["--fast-requests"]),
+        ("locust.FastHttpUser", []),
+        ("swarmproof.FastHttpUser", []),
+    ],
+    ids=["requests", "fast-requests", "geventhttpclient", "ours"],
+)
+
+
+@pytest.fixture
+def url(tmp_path, client):
+    (tmp_path / "signin.py").write_text(SCRIPT.format(client=client))
+    with (
+        (tmp_path / "access.log").open("w") as log,
+        subprocess.Popen([sys.executable, "-c", SERVER], stdout=subprocess.PIPE, stderr=log) as server,
+    ):
+        yield f"http://127.0.0.1:{int(server.stdout.readline())}"
+        server.kill()
+
+
+@pytest.mark.further
+@pytest.mark.extended_except("requests")
+@each_client
+def test_a_run_counts_the_hops(tmp_path, url, options):
+    def logged(text):
+        return count_in(tmp_path / "access.log", text)()
+
+    arguments = "signin.py", "-H", url, *options
+    result = real_run(tmp_path, *arguments, users=8, rate=None, until=lambda: logged("GET /works") > 50)
+    contents = read_contents(result.directory)
+    assert all(logged(f'"{name} ') for name in contents.latency.operations() if name.startswith(("GET", "POST")))
+    hops = {hop: count for hop, count in contents.latency.evidence.hops.most_common() if hop.end is not HopEnd.SLOW}
+    assert hops == {
+        ("POST /signin/hangs", "GET /hangs/***", HopEnd.HUNG): logged("GET /via/hangs"),
+        ("POST /signin/drops", "GET /drops/***", HopEnd.FAILED): pytest.approx(logged("GET /via/drops"), abs=4),
+        ("POST /signin/fails", "GET /fails/***", HopEnd.FAILED): pytest.approx(logged("GET /via/fails"), abs=4),
+    }
+    assert "GET /hangs/***" in str(result.verdict["findings"])
+    assert len(list(bad_hops(contents))) == len(hops)
+    stored = result.console.encode() + b"".join(
+        path.read_bytes() for path in result.directory.path.rglob("*") if path.is_file()
+    )
+    assert [secret for secret in (TOKEN, "hunter2") if secret.encode() in stored] == []
+
+
+@pytest.mark.extended
+@each_client
+def test_try_shows_the_hops(tmp_path, url, options):
+    console = real_run(tmp_path, "signin.py", "-H", url, "--task-timeout=3", *options, command="try").console
+    assert "GET /hangs/***" in console
+    assert all(f"POST /signin/{page} -> GET /{page}/***" in console for page in ("drops", "fails"))
+    assert [secret for secret in (TOKEN, "hunter2") if secret in console] == []
+
+
+@pytest.mark.parametrize(
+    ("status", "waited_s", "end"),
+    [(200, 0, None), (None, 0, None), (200, 5, HopEnd.SLOW), (None, 5, HopEnd.HUNG), (0, 0, HopEnd.FAILED)],
+)
+def test_how_a_hop_ends(status, waited_s, end):
+    assert Hop("GET", "/", time.monotonic_ns() - waited_s * 10**9).end(status) is end
+
+
+@pytest.mark.parametrize(
+    ("end", "count", "blamed"), [(HopEnd.HUNG, 4, "GET /"), (HopEnd.HUNG, 3, ""), (HopEnd.SLOW, 6, "")]
+)
+def test_a_finding_blames_a_hop_only_for_most_failures(end, count, blamed):
+    hops = HopCounts()
+    hops.count(BadHop("POST /signin", "GET /", end), count)
+    hops.count(BadHop("POST /other", "GET /", HopEnd.FAILED), 9)
+    assert hops.to_blame(["POST /signin"], 6) == blamed
+
+
+@pytest.mark.parametrize("rest", ["?code=abc", ";sid=abc", "#abc"])
+def test_a_hop_is_named_without_secrets(rest):
+    assert Hop("GET", f"http://bob:pw@shop/reset/{TOKEN}{rest}", 0).line == "GET /reset/***"
