@@ -18,7 +18,7 @@ JOBS ?= 3
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
 # The long trials of `make soak`. CONTRIBUTING.md describes them.
-TRIALS := raft truth judge disk power fleet shop rollout search healthy planted
+TRIALS := raft truth judge disk power fleet shop rollout search healthy planted clauses
 
 .PHONY: setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
@@ -136,6 +136,7 @@ SOAK_shop = set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS
 SOAK_rollout = .ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
 SOAK_search = $(BIN)/python -m tests.running.search.soak
 SOAK_planted = $(BIN)/python -m tests.ground_truth.planted.sweep
+SOAK_clauses = $(BIN)/python -m tests.ground_truth.clauses $(CLAUSES)
 SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy
 # Only for the former target `soak-variants`, whose cases are now in these jobs.
 SOAK_variants = $(BIN)/python -m pytest -q -n $(JOBS) --paced --job extended --job soak

@@ -1,0 +1,77 @@
+"""Finds the clauses that one check needs.
+
+Clauses that have often gone unnoticed are dropped together, and a group that fails is halved. Only a clause that fails
+the check alone counts as noticed. Two that cancel each other can be missed, so the groups differ from check to check.
+"""
+
+import os
+import pickle
+import resource
+import signal
+import traceback
+from collections.abc import Callable, Mapping
+from random import Random
+from typing import Any
+
+from tests.ground_truth.clauses.instrumenting import Rules
+
+#: Larger groups mostly fail, because they contain two clauses of which either suffices.
+MAX_GROUP = 24
+#: Without its clause, a loop may never end, or fill the memory. No usable test needs half of this time.
+MAX_CPU_S = 4
+MAX_MEMORY_BYTES = 4 << 30
+
+
+def passes(rules: Rules, check: Callable[[], bool], dropped: list[str]) -> bool:
+    def expire(*_: object) -> None:
+        raise TimeoutError
+
+    rules.drop(dropped)
+    signal.signal(signal.SIGPROF, expire)
+    signal.setitimer(signal.ITIMER_PROF, MAX_CPU_S, 1)
+    try:
+        return check()
+    except Exception:
+        return False
+    finally:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+
+
+def needed(rules: Rules, check: Callable[[], bool], misses: Mapping[str, int], rng: Random) -> list[str]:
+    """Return the clauses without which the check fails. `misses` says how often each has gone unnoticed."""
+    waiting, groups, found = sorted(misses, key=lambda clause: misses[clause] * rng.uniform(1, 2)), [], []
+    while waiting:
+        size = min(MAX_GROUP, 1 + misses[waiting[0]])
+        groups.append(waiting[:size])
+        del waiting[:size]
+    while groups:
+        group = groups.pop()
+        if passes(rules, check, group):
+            unreached = [clause for clause in group if clause not in rules.switches]
+            if 0 < len(unreached) < len(group):  # dropping the others has bypassed them
+                groups.append(unreached)
+        elif len(group) == 1:
+            found += group
+        else:
+            groups += group[::2], group[1::2]
+    # A check that also fails with all clauses, for example when it is repeated, shows nothing.
+    return found if found and passes(rules, check, []) else []
+
+
+def in_child(function: Callable[..., Any], *arguments: Any) -> Any:
+    """Return the result of a call in a forked process, so that it leaves no state behind; None if that died."""
+    reading, writing = os.pipe()
+    if not (child := os.fork()):
+        try:
+            resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
+            with open(writing, "wb") as pipe:
+                pickle.dump(function(*arguments), pipe)
+        except Exception:
+            traceback.print_exc()
+        finally:
+            os._exit(0)
+    os.close(writing)
+    with open(reading, "rb") as pipe:
+        data = pipe.read()
+    os.waitpid(child, 0)
+    return pickle.loads(data) if data else None  # noqa: S301 - we wrote it
