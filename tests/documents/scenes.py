@@ -440,6 +440,7 @@ MEASURED = (
     "benchmarks.short_run",
     "benchmarks.capacity",
     "tests.judge.agreement --histories 28000",
+    "tests.ground_truth.simulator published 1000",
     "tests.judge.transactions.agreement --histories 100000 --jobs 2",
     "benchmarks.raft_vs_etcd --rounds 2 --seconds 4 --kills 20",
     "benchmarks.accuracy --short",

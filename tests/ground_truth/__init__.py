@@ -14,8 +14,9 @@ users.py       their locustfile
 live.py        runs one of them
 harness.py     the processes and files of a real run
 damage/        healthy runs, damaged automatically: none may stay a plain VALID
-outage_simulation.py  sound and broken runs without a history, for the search for outages
-outage_server.py      an HTTP server that fails or hangs for a while; outage_scenario.py has its users
+simulator/     users and a server in virtual time, for the rules on outages and recovery
+clauses/       drops each clause of those rules, to see whether a test notices
+outages/       servers that fail or hang for a while, simulated and real
 shapes/        ordinary scripts against killed, paused and half-broken servers, simulated and real
 ledgers/       the same comparison for ledgers and invariants, with an application as the server
 clusters/      the same for command clusters and compose files, whose nodes also log the effect of each fault

@@ -17,7 +17,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
 from swarmproof.report.contents import Contents, read_contents
-from tests.ground_truth.outages.outage_simulation import World
+from tests.ground_truth.simulator.sketch import Sketch
 from tests.judge.checks.test_evidence import NOW, a_run
 from tests.judge.synthetic import S
 
@@ -106,7 +106,7 @@ def test_failures_are_noted_unless_something_covers_them(limit, run, is_noted):
 
 @pytest.mark.parametrize(("from_s", "holds"), [(0, True), (2, False)])
 def test_the_warm_up_excuses_a_cold_start_but_no_outage(from_s, holds):
-    world = World(0).breaks("fails", from_s, 6).users("GET /", 10)
+    world = Sketch(0).breaks("fails", from_s, 6).users("GET /", 10)
     world.load["warm_up_end_ns"] = world.ns(8)
     assert thresholds.evaluate(world.case(), "recovery", "< 1s")[1] == holds
 

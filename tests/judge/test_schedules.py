@@ -9,14 +9,14 @@ from swarmproof.judge.judging import verdict_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.run.load_kinds import EARLY_END
-from tests.ground_truth.outages.outage_simulation import World
+from tests.ground_truth.simulator.sketch import Sketch
 
 RATE, COUNTED = {"rate": "10 for 20s", "users": 5}, {"users": 5, "iterations": 200}
 CAPPED = {"started": 150, "not_started": 50, "ending": "run time"}
 
 
 def case_of(load, outcome, users=lambda _: 5, tolerate=(), run_time_s=60, **facts):
-    world = World(1, 20).users("GET /", 5, lambda: 0.5)
+    world = Sketch(1, 20).users("GET /", 5, lambda: 0.5)
     complete = {"asked": 200, "started": 200, "finished": 200, "ending": "complete", "done_s": 20}
     world.load |= {
         "profile": resolve([DeclaredClass(name="Buyer", load=load)], LoadOptions()).to_json(),
@@ -97,7 +97,7 @@ def test_a_class_that_a_shape_never_started():
     ],
 )
 def test_a_server_that_the_limit_of_users_spared_meets_no_threshold(waited, bound, has_outage, verdict):
-    world = World(1, 20).kill(3, 7).breaks("hangs", 3, 7) if has_outage else World(1, 20)
+    world = Sketch(1, 20).kill(3, 7).breaks("hangs", 3, 7) if has_outage else Sketch(1, 20)
     world.load["profile"] = resolve([DeclaredClass(name="Buyer", load=RATE)], LoadOptions()).to_json()
     world.load["outcomes"] = {"Buyer": {"asked": 200, "started": 200, "waited_at_limit": waited}}
     world.facts["thresholds"] = {"p50": bound}

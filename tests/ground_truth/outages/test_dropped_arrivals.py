@@ -7,8 +7,8 @@ import pytest
 from swarmproof.judge.checks import generator
 from swarmproof.judge.kinds import DROPPED_IN_OUTAGE, GENERATOR_TROUBLE
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
-from tests.ground_truth.outages.outage_simulation import World
 from tests.ground_truth.outages.restarting import write_plan
+from tests.ground_truth.simulator.sketch import Sketch
 from tests.support.real_runs import count_in, real_run
 
 RATE, MAX_LATENESS_S = 20, 10
@@ -28,7 +28,7 @@ class Buyer(locust.HttpUser):
 
 def simulate(seed, *, hang=(20, 35), kill=(20, 34), before_s=0.01, after_s=0.01, end_s=60):
     """One user takes the arrivals in order. A request takes `before_s` before the hang, and `after_s` after it."""
-    world, free_s, counts, dropped = World(seed, end_s), 0.0, Counter(), Counter()
+    world, free_s, counts, dropped = Sketch(seed, end_s), 0.0, Counter(), Counter()
     for due_s in (number / RATE for number in range(end_s * RATE)):
         sent_s = max(due_s, free_s)
         if min(sent_s, end_s) - due_s > MAX_LATENESS_S:
@@ -41,7 +41,7 @@ def simulate(seed, *, hang=(20, 35), kill=(20, 34), before_s=0.01, after_s=0.01,
             record = world.recorder.record if free_s < end_s else world.recorder.cancelled
             record("GET /", world.ns(due_s), world.ns(sent_s), world.ns(min(free_s, end_s)))
     assert dropped
-    world.activity[DROPPED_ARRIVALS] = dropped
+    world.evidence.activity[DROPPED_ARRIVALS] = dropped
     world.load |= {"rate": str(RATE), "users": 1, "dropped": dropped.total(), **counts}
     return world.kill(*kill) if kill else world
 

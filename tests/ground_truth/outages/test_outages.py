@@ -9,7 +9,9 @@ import pytest
 
 from swarmproof import run_plan
 from swarmproof.judge.checks.performance import thresholds
-from tests.ground_truth.outages.outage_simulation import BROKEN, CLEAN, SOUND, STOP, World, checked, result_of, results
+from tests.ground_truth.outages.cases import BROKEN, SOUND, results
+from tests.ground_truth.simulator.sketch import STOP, Sketch
+from tests.ground_truth.simulator.world import CLEAN, checked, result_of
 
 SEEDS = 4
 
@@ -37,7 +39,7 @@ def test_a_silence_in_the_first_seconds_is_noticed(from_s):
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_recovery_is_the_length_of_the_outage(how, is_planned):
     for seed in range(SEEDS):
-        world = World(seed).breaks(how, 6, 12.8).users("sdk ask", 10, lambda: 0.1)
+        world = Sketch(seed).breaks(how, 6, 12.8).users("sdk ask", 10, lambda: 0.1)
         case = (world.kill(6, 12.8) if is_planned else world).case()
         measured, holds, _ = thresholds.evaluate(case, "recovery", "< 2s")
         assert not holds
@@ -49,7 +51,7 @@ def test_recovery_is_the_length_of_the_outage(how, is_planned):
     ("how", "until_s", "result"), [("", 0, (0, True)), ("fails", 99, (None, False)), ("vanishes", 16, (None, False))]
 )
 def test_recovery_holds_without_an_outage_but_not_after_an_unexplained_silence(how, until_s, result):
-    case = World(0).breaks(how, 10, until_s).users("sdk ask", 10).case()
+    case = Sketch(0).breaks(how, 10, until_s).users("sdk ask", 10).case()
     assert thresholds.evaluate(case, "recovery", "< 2s")[:2] == result
 
 
@@ -61,7 +63,7 @@ def recovery_verdict(world, *tolerate):
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("name", [name for name in SOUND if name != "a page that fails a share"])
 def test_a_sound_run_keeps_a_limit_on_recovery(name):
-    assert recovery_verdict(SOUND[name](World(0))) == "valid"
+    assert recovery_verdict(SOUND[name](Sketch(0))) == "valid"
 
 
 def _twice(world):
@@ -90,12 +92,12 @@ UNMEASURED = {
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("name", UNMEASURED)
 def test_recovery_does_not_pass_over_a_sign_of_an_outage(name):
-    assert "valid" not in {recovery_verdict(UNMEASURED[name](World(seed))) for seed in range(SEEDS)}
+    assert "valid" not in {recovery_verdict(UNMEASURED[name](Sketch(seed))) for seed in range(SEEDS)}
 
 
 @pytest.mark.parametrize(("tolerance", "verdict"), [("failures{POST /}", "valid"), ("outages", "unknown")])
 def test_only_a_tolerance_for_its_name_settles_a_sign_of_an_outage(tolerance, verdict):
-    assert recovery_verdict(UNMEASURED["a name that never works"](World(0)), tolerance) == verdict
+    assert recovery_verdict(UNMEASURED["a name that never works"](Sketch(0)), tolerance) == verdict
 
 
 @pytest.mark.sample(3)
@@ -111,7 +113,7 @@ def test_only_a_tolerance_for_its_name_settles_a_sign_of_an_outage(tolerance, ve
 )
 @pytest.mark.parametrize("is_after_a_fault", [False, True])
 def test_a_collapse_is_no_violation_if_it_was_declared(tolerance, verdict, is_after_a_fault):
-    world = World(0).breaks("fails", 14, hits="POST").users("GET /").users("POST /")
+    world = Sketch(0).breaks("fails", 14, hits="POST").users("GET /").users("POST /")
     world.facts["tolerate"] = [tolerance]
     check = checked((world.kill(3, 5) if is_after_a_fault else world).case())
     assert check.verdict == verdict
@@ -119,18 +121,18 @@ def test_a_collapse_is_no_violation_if_it_was_declared(tolerance, verdict, is_af
 
 
 def test_overload_does_not_excuse_what_never_came_back_from_a_fault():
-    world = World(0).kill(5, 8).breaks("fails", 5).users("GET /")
+    world = Sketch(0).kill(5, 8).breaks("fails", 5).users("GET /")
     world.facts["tolerate"] = ["overload"]
     assert [(one.kind, one.effect) for one in checked(world.case()).rulings] == [("no recovery", "invalid")]
 
 
 def test_an_outage_within_a_faults_deadline_is_an_explained_observation():
-    check = checked(World(0).kill(5, 8).breaks("fails", 5, 17.9).users("GET /", 10, lambda: 0.1).case())
+    check = checked(Sketch(0).kill(5, 8).breaks("fails", 5, 17.9).users("GET /", 10, lambda: 0.1).case())
     assert (result_of(check), [(one.kind, one.effect) for one in check.rulings]) == (CLEAN, [("outage", "explained")])
 
 
 def test_a_client_that_does_not_reconnect_is_told_apart_from_the_store():
-    world = World(0).kill(5, 8).breaks("renames", 5).users("postgres SELECT")
+    world = Sketch(0).kill(5, 8).breaks("renames", 5).users("postgres SELECT")
     world.faults[0].figures["probe_ack_s"] = 3.4
     check = checked(world.case())
     assert check.verdict == "invalid"
@@ -206,5 +208,5 @@ def test_a_rare_name_that_fails_only_in_a_much_later_fault_had_no_outage_before(
         return "GET /rare" if at_s < 5 or 17 < at_s < 19 else "GET /"
 
     for seed in range(SEEDS):
-        world = World(seed).breaks("fails", 16.5, 20).users(name, 1, lambda: 0.9).kill(16.5, 20)
+        world = Sketch(seed).breaks("fails", 16.5, 20).users(name, 1, lambda: 0.9).kill(16.5, 20)
         assert checked(world.case()).verdict == "valid"

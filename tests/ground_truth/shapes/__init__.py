@@ -3,6 +3,5 @@
 cases.py       the cross of script shapes, paces and troubles
 server.py      how a troubled server treats a request, and the real server
 expected.py    the verdicts, limits and outages that a log allows
-simulation.py  runs a case in virtual time, into the product's recorder and judge
-live.py        runs it with `swarmproof run`; scenario.py is its locustfile
+live.py        runs a case with `swarmproof run`; scenario.py is its locustfile
 """

@@ -22,5 +22,8 @@ truth.py       what the server's log says; it does not import the product
 play.py        runs a scenario, ends its load and judges it
 properties.py  what must hold between the truth and the result
 generation.py  a scenario for each seed
+corpus.py      the scenarios in pinned/, each of which needs some clause of the rules
+crowd.py       users with a handwritten script, for tests of single rules
+sketch.py      handwritten requests, for the same
 __main__.py    plays many seeds: `python -m tests.ground_truth.simulator --help`
 """

@@ -2,7 +2,7 @@
 
 import argparse
 import json
-from collections import Counter
+from collections import Counter, defaultdict
 
 from tests.ground_truth.simulator.generation import PUBLISHED_SEEDS, TUNING_SEEDS, generate
 from tests.ground_truth.simulator.play import play
@@ -26,17 +26,19 @@ def main() -> None:
     parser.add_argument("--first", type=int, default=0)
     options = parser.parse_args()
     seeds = TUNING_SEEDS if options.seeds == "tuning" else PUBLISHED_SEEDS
-    counts = {health: Counter() for health in Health}
+    counts = defaultdict(Counter)
     for seed in seeds[options.first :][: options.count]:
         run = play(generate(seed))
         violated = violations(run)
-        counts[run.truth.health].update(["runs", run.result.verdict.upper()])
-        counts[run.truth.health][COLUMNS[-1]] += LOWER_BOUND in violated or UPPER_BOUND in violated
+        row = counts[bool(run.scenario.faults), run.truth.health]
+        row.update(["runs", run.result.verdict.upper()])
+        row[COLUMNS[-1]] += LOWER_BOUND in violated or UPPER_BOUND in violated
         if violated and seeds is TUNING_SEEDS:
             print(f"{seed}: {violated}", json.dumps(to_plain(run.scenario)), run.truth, run.result, sep="\n  ")
-    print(f"| the server | {' | '.join(COLUMNS)} |\n|---|{'---|' * len(COLUMNS)}")
-    for health, title in ROWS.items():
-        print(f"| {title} | {' | '.join(f'{counts[health][column]:,}' for column in COLUMNS)} |")
+    for has_faults, heading in ((True, "after a fault, the server"), (False, "without a planned fault, the server")):
+        print(f"\n| {heading} | {' | '.join(COLUMNS)} |\n|---|{'---|' * len(COLUMNS)}")
+        for health, title in ROWS.items():
+            print(f"| {title} | {' | '.join(f'{counts[has_faults, health][column]:,}' for column in COLUMNS)} |")
 
 
 if __name__ == "__main__":

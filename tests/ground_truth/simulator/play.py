@@ -82,11 +82,12 @@ def play(scenario: Scenario) -> Run:
     loads = dict(zip(CLASSES, scenario.loads, strict=False))
     profile = resolve([DeclaredClass(name=name, load=_declared(load)) for name, load in loads.items()], LoadOptions())
     world.load |= {
-        "end_ns": None,
         "users": sum(load.users for load in scenario.loads),
         "profile": profile.to_json() | {"fresh_classes": [name for name, load in loads.items() if load.has_visitors]},
-        "warm_up_end_ns": world.ns(scenario.warm_up_s) if scenario.warm_up_s else None,
     }
+    if scenario.warm_up_s:
+        world.load["warm_up_end_ns"] = world.ns(scenario.warm_up_s)
+    del world.load["end_ns"]
     for name, load in loads.items():
         UserClass(world, name, load, server, profile.group_of(name))
     world.start(world.reports(), world.rng.random())

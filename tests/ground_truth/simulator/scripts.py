@@ -39,6 +39,7 @@ class ScriptedUser(User):
 
     def task(self, late_s: float = 0) -> Process:
         load = self._load
+        self.account.count_task(f"{self.class_name}.shop", 1)
         if self._session is None or load.has_visitors:
             self._session = self._server.new_session()
             self.account.visits += load.has_visitors

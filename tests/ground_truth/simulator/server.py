@@ -50,7 +50,7 @@ class RunningServer:
     def answer(self, session: int, name: str, now_s: float) -> Entry:
         entry = Entry(session, name, now_s, *self._treat(session, name, now_s))
         if crash := self.next_crash(now_s, entry.ended_s):
-            entry = entry._replace(ended_s=crash.begin_s, status=NO_RESPONSE, harm=crash)
+            entry = entry._replace(ended_s=crash.begin_s + REJECTION_S, status=NO_RESPONSE, harm=crash)
         self.log.append(entry)
         return entry
 

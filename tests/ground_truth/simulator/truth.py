@@ -1,6 +1,5 @@
 """What really happened, by the server's settings and its log. Nothing here imports the product."""
 
-import math
 from collections.abc import Sequence
 from enum import StrEnum
 from typing import NamedTuple
@@ -21,7 +20,7 @@ class Health(StrEnum):
     HEALTHY = "healthy"
     #: Requests were plainly harmed after the deadline, by trouble that then ended.
     LATE = "late"
-    #: The same, by trouble that lasted.
+    #: The same, by trouble that outlasted the load.
     BROKEN = "broken"
     #: There was trouble after the deadline, but no request plainly met it.
     UNCLEAR = "unclear"
@@ -59,7 +58,7 @@ def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
     elif not late:
         health = Health.UNCLEAR
     else:
-        is_lasting = any(harm.end_s == math.inf for harm in scenario.harms) or max(late) >= end_s - MARGIN_S
+        is_lasting = any(until_s > end_s for _, until_s in troubles)
         health = Health.BROKEN if is_lasting else Health.LATE
     return Truth(health, longest_s(harmed), longest_s(troubles), len(late))
 
@@ -70,8 +69,9 @@ def _harmed_period(scenario: Scenario, entry: Entry, end_s: float) -> tuple[floa
     if not (harm or entry.queued_s):
         return None
     met_s = max(entry.sent_s, harm.begin_s) if harm else entry.sent_s
-    seen_s = min(entry.ended_s, entry.sent_s + min(load.timeout_s for load in scenario.loads), end_s)
-    if seen_s - met_s >= max(PLAIN_DELAY_S, PLAIN_FACTOR * scenario.server.takes_s):
+    expired_s = entry.sent_s + min(load.timeout_s for load in scenario.loads)
+    seen_s = min(entry.ended_s, expired_s, end_s)
+    if seen_s == expired_s or seen_s - met_s >= max(PLAIN_DELAY_S, PLAIN_FACTOR * scenario.server.takes_s):
         is_answered_late = harm and harm.effect is Effect.HOLD and seen_s in (entry.ended_s, end_s)
         return met_s, min(seen_s, harm.end_s) if is_answered_late else met_s
     is_shed = entry.queued_s > scenario.server.sheds_after_s

@@ -16,57 +16,37 @@ from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.records.measurements.evidence import ERROR_REPLIES
 from swarmproof.records.measurements.generator_stalls import Stall
-from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog
+from swarmproof.records.measurements.latency import FAILED, LatencyLog
 from swarmproof.records.run.load_info import LoadInfo, StallTotals
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.gate import judge_changes, read_change
 from swarmproof.report.comparison.stalled_runs import figure_without_stalls
 from swarmproof.report.contents import read_contents
-from tests.ground_truth.outages.outage_simulation import CLEAN, NOTED, World, checked, result_of
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import CLEAN, NOTED, checked, result_of
 
 SEEDS = range(6)
 
 
-class Stalling(World):
+class Stalling(Sketch):
     """Nothing is sent or read in `pauses`. A request's time counts from when it was due."""
 
     def __init__(self, seed, *pauses, timeout_s=math.inf, end_s=30):
         super().__init__(seed, end_s)
-        self.pauses, self.timeout_s = sorted(pauses), timeout_s
+        self.stalls, self.timeout_s = sorted(pauses), timeout_s
 
     def pause_at_random(self, first_s=1, last_s=29):
         begins_s = [self.rng.uniform(first_s, last_s) for _ in range(self.rng.choice((1, 2)))]
-        self.pauses = sorted((at_s, at_s + self.rng.uniform(0.3, 1)) for at_s in begins_s)
+        self.stalls = sorted((at_s, at_s + self.rng.uniform(0.3, 1)) for at_s in begins_s)
         return self
 
     def busy(self, took_s=0.02):
         rng = self.rng
         return self.users(lambda *_: f"GET /{rng.choice('ab')}", 10, lambda: rng.uniform(0.1, 0.3), lambda: took_s)
 
-    def awake_s(self, at_s):
-        for begin_s, end_s in self.pauses:
-            at_s = end_s + self.rng.uniform(0, 0.01) if begin_s <= at_s < end_s else at_s
-        return at_s
-
-    def _send(self, name, at_s, took_s):
-        sent_s = self.awake_s(at_s)
-        how = self.how if self.down[0] <= sent_s < self.down[1] else ""
-        answered_s = (self.down[1] if how == "hangs" else sent_s) + took_s
-        ended_s = self.awake_s(min(answered_s, sent_s + self.timeout_s))
-        outcome = FAILED if how == "fails" or ended_s >= sent_s + self.timeout_s else OK
-        if ended_s > self.end_s:
-            self.recorder.cancelled(name, self.ns(at_s), self.ns(sent_s), self.ns(self.end_s))
-        else:
-            self.recorder.record(name, self.ns(at_s), self.ns(sent_s), self.ns(ended_s), outcome)
-        return ended_s
-
     def case(self, *limits):
         self.facts["thresholds"] = limit_table(map(split_limit, limits))
-        case = super().case()
-        for begin_s, end_s in self.pauses:
-            begin_s -= self.rng.uniform(0, 0.05)  # noqa: PLW2901 - the probe's last turn
-            case.latency.evidence.stalls.record(Stall(self.start_s + begin_s, self.start_s + end_s, end_s - begin_s))
-        return case
+        return super().case()
 
 
 def held(case):
@@ -218,7 +198,7 @@ def stored(folder, world):
     run = RunDirectory(folder)
     run.prepare()
     delta = world.recorder.take()
-    stalls = [[world.start_s + begin, world.start_s + end, end - begin, False] for begin, end in world.pauses]
+    stalls = [[world.start_s + begin, world.start_s + end, end - begin, False] for begin, end in world.stalls]
     with closing(LatencyLog(run.latency_dir / "worker.msgpack", "worker")) as log:
         log.append(delta | {"evidence": {"stalls": stalls}})
     run.write_json("run.json", {"load": world.load | {"clock": delta["clock"]}})

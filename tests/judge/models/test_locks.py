@@ -10,7 +10,8 @@ from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.users.store.further import granted
-from tests.ground_truth.outages.outage_simulation import World, checked
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import checked
 
 
 def op(client: int, what: str, at_s: float, value: Any = None, status: str = "ok", **more: Any) -> Event:
@@ -68,7 +69,7 @@ def test_overlapping_holds_of_a_fenced_lock(lease_s: float | None, verdict: str)
 
 
 def test_refused_acquires_are_not_described_as_silence() -> None:
-    world = World(1, end_s=16)
+    world = Sketch(1, end_s=16)
     world.users(
         lambda at_s, sent: "lock acquire" if at_s < 5 and sent % 2 else "lock acquire (not done)", 10, lambda: 0.1
     )

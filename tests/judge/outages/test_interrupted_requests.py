@@ -3,13 +3,14 @@
 import pytest
 
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.outages.outage_simulation import CLEAN, NOTED, World, checked, result_of
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import CLEAN, NOTED, checked, result_of
 
 KILL_S, BACK_S = 10.3, 14
 
 
 def result(seed, takes, names="a", fails_from_s=KILL_S):
-    world = World(seed, 40).kill(KILL_S, BACK_S)
+    world = Sketch(seed, 40).kill(KILL_S, BACK_S)
     world.load["users"] = 20
     for user in range(20):
         at_s = user / 5

@@ -12,25 +12,25 @@ from swarmproof.judge.outages.incidents import Incident
 from swarmproof.load.fleet.observing.destinations import Destinations
 from swarmproof.load.fleet.observing.observers import observing
 from swarmproof.records.measurements.evidence import CONNECTS, Evidence
-from tests.ground_truth.outages.outage_simulation import STOP, World
+from tests.ground_truth.simulator.sketch import STOP, Sketch
 
 
-def incidents_with_a_pause(world: World) -> list[Incident]:
+def incidents_with_a_pause(world: Sketch) -> list[Incident]:
     """No user runs from 6 s to 14 s, while something else in the process connects."""
     world.users(lambda at_s, _: "GET /" if at_s < 6 else STOP, 5, lambda: 0.2)
     world.users("GET /", 5, lambda: 0.2, first_s=14)
-    world.activity[CONNECTS].update({int(world.start_s) + second: 3 for second in range(30)})
+    world.evidence.activity[CONNECTS].update({int(world.start_s) + second: 3 for second in range(30)})
     return world.case().outages.incidents
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_a_pause_without_users_is_no_outage(seed: int) -> None:
-    assert incidents_with_a_pause(World(seed)) == []
+    assert incidents_with_a_pause(Sketch(seed)) == []
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_a_silence_after_a_pause_begins_when_the_users_return(seed: int) -> None:
-    world = World(seed).breaks("refuses", 10, 22)
+    world = Sketch(seed).breaks("refuses", 10, 22)
     (incident,) = incidents_with_a_pause(world)
     assert incident.is_doubtful
     assert 12 <= incident.begin_s - world.start_s <= 14
@@ -55,7 +55,7 @@ def test_only_connections_of_the_load_count_as_attempts(is_reader: bool) -> None
 
 @pytest.mark.parametrize(("until_s", "kind"), [(30, UNANSWERED_REQUESTS), (2, OPEN_OUTAGE)])
 def test_abandoned_requests_are_dated_when_their_users_were_stopped(until_s: int, kind: str) -> None:
-    world = World(1).users(lambda at_s, _: "GET /" if at_s < until_s else None, 2, lambda: 0.2)
+    world = Sketch(1).users(lambda at_s, _: "GET /" if at_s < until_s else None, 2, lambda: 0.2)
     world.recorder.cancelled("GET /", world.ns(2), world.ns(2), world.ns(15))
     world.recorder.cancelled("GET /", world.ns(26), world.ns(26), world.ns(30))
     case = world.case()
@@ -68,7 +68,7 @@ def test_abandoned_requests_are_dated_when_their_users_were_stopped(until_s: int
 
 @pytest.mark.parametrize("stop_lag_s", [0, 2.5, 20])
 def test_a_hang_keeps_its_date_if_users_are_stopped_after_the_load(stop_lag_s: float) -> None:
-    world = World(1).users(lambda at_s, _: "GET /", 2, lambda: 0.2)
+    world = Sketch(1).users(lambda at_s, _: "GET /", 2, lambda: 0.2)
     world.recorder.cancelled("GET /", world.ns(26), world.ns(26), world.ns(30 + stop_lag_s))
     case = world.case()
     (hang,) = unanswered(case, case.latency)

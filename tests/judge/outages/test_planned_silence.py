@@ -9,7 +9,8 @@ from swarmproof.judge.outages.ending import awaited
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import OK
-from tests.ground_truth.outages.outage_simulation import CLEAN, NOTED, World, checked, result_of
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import CLEAN, NOTED, checked, result_of
 
 ADMIN = "GET /admin"
 #: The arguments of a `Load`, and when its class then sends 20 requests a second.
@@ -49,7 +50,7 @@ def run_of(world, admin, *, has_visitors=True):
 
 @pytest.fixture(params=range(3))
 def world(request):
-    return World(request.param, end_s=50)
+    return Sketch(request.param, end_s=50)
 
 
 @pytest.mark.parametrize("admin", [LATE, SHORT, PAUSED, NO_USERS, TRICKLE, COUNTED])
@@ -101,14 +102,14 @@ def test_a_deadline_needs_some_load(world, fault_s, expected):
 
 @pytest.mark.parametrize(("end_s", "expected"), [(12, "unknown"), (20, CLEAN)])
 def test_iterations_must_outlast_the_deadline(end_s, expected):
-    world = World(1, end_s).kill(4, 6).breaks("fails", 4, 6)
+    world = Sketch(1, end_s).kill(4, 6).breaks("fails", 4, 6)
     counted = {"users": 5, "iterations": 20 * end_s}, [(0, end_s)]
     assert result_of(checked(run_of(world, counted, has_visitors=False))) == expected
 
 
 @pytest.mark.parametrize("admin", [SHORT, ({"users": 5, "iterations": 235}, [(0, 12)])])
 def test_a_running_load_does_not_wait_for_a_class_that_is_done(admin):
-    world = World(1, 32).kill(10, 14).breaks("fails", 10, 14)
+    world = Sketch(1, 32).kill(10, 14).breaks("fails", 10, 14)
     case = run_of(world, admin)
     world.load["outcomes"].clear()
     assert awaited(case.outages.requests, world.faults) is None

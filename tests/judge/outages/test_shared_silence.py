@@ -4,7 +4,8 @@ from random import Random
 
 import pytest
 
-from tests.ground_truth.outages.outage_simulation import CLEAN, STOP, World, checked, result_of
+from tests.ground_truth.simulator.sketch import STOP, Sketch
+from tests.ground_truth.simulator.world import CLEAN, checked, result_of
 
 
 def result(seed, begin_s, meanwhile):
@@ -16,7 +17,7 @@ def result(seed, begin_s, meanwhile):
         is_skipped = at_s < 2 and random.random() < 0.6  # a slow start, so the names are busier after the silence
         return None if is_skipped else f"GET /{random.choice('abcd')}"
 
-    return result_of(checked(World(seed).users(name, 4, lambda: 0.03).case()))
+    return result_of(checked(Sketch(seed).users(name, 4, lambda: 0.03).case()))
 
 
 @pytest.mark.sample(1)
@@ -38,7 +39,7 @@ def test_another_phase_of_the_script_is_no_silence(begin_s):
 @pytest.mark.parametrize("rare_s", [3, 12.2, 14, 16, 19.6, 25, 29.9])
 def test_one_rare_request_does_not_explain_a_silence(rare_s, end_s):
     for seed in range(5):
-        world = World(seed).breaks("vanishes", 12.5, end_s, "sdk ask").users("sdk ask", 4, lambda: 0.1)
+        world = Sketch(seed).breaks("vanishes", 12.5, end_s, "sdk ask").users("sdk ask", 4, lambda: 0.1)
         world.users(lambda at_s, n: "sdk rare" if at_s >= rare_s and not n else None, 1, lambda: 0.05)
         assert result_of(checked(world.case())) == "noted", seed
 
@@ -47,7 +48,7 @@ def test_one_rare_request_does_not_explain_a_silence(rare_s, end_s):
 def test_a_slow_step_explains_a_silence(steps):
     for seed in range(5):
         times = iter([0.01] * 100 + [7 / steps] * steps + [0.01] * 1000)
-        world = World(seed).users(
+        world = Sketch(seed).users(
             lambda _, n: "sdk export" if 100 <= n < 100 + steps else "sdk ask", 1, lambda: 0.1, times.__next__
         )
         assert result_of(checked(world.case())) == CLEAN, seed
@@ -61,5 +62,5 @@ def test_a_sparse_last_phase_explains_a_silence(stop_s):
         return "sdk ask" if at_s < 10 else "sdk poll" if at_s % 2 < 0.02 else None
 
     for seed in range(5):
-        world = World(seed).users(name, 1, lambda: 0.02)
+        world = Sketch(seed).users(name, 1, lambda: 0.02)
         assert result_of(checked(world.case())) == CLEAN, seed

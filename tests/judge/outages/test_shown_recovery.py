@@ -6,7 +6,8 @@ import pytest
 
 from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.outages.outage_simulation import World, checked
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.test_bounds import holds
 
 
@@ -40,7 +41,7 @@ def test_a_server_that_fails_at_the_toss_of_a_coin_rarely_passes(baseline: int) 
         assert sum(math.comb(sent, ok) for ok in passing) / 2**sent < 0.012
 
 
-def replay(world: World, name: str, outcomes: str) -> World:
+def replay(world: Sketch, name: str, outcomes: str) -> Sketch:
     """Each character is one second, with a success (+), a failure (x) or no request."""
     for second, outcome in enumerate(outcomes):
         if outcome != " ":
@@ -60,26 +61,26 @@ def replay(world: World, name: str, outcomes: str) -> World:
     ],
 )
 def test_a_few_requests_after_a_restart(outcomes: str, verdict: str) -> None:
-    world = replay(World(0, len(outcomes)).kill(6, 7), "GET /", outcomes)
+    world = replay(Sketch(0, len(outcomes)).kill(6, 7), "GET /", outcomes)
     assert checked(world.case()).verdict == verdict
 
 
 @pytest.mark.parametrize(("before", "verdict", "listed"), [("++++++", "unknown", False), ("++x+++", "valid", True)])
 def test_one_failure_of_a_rare_name_after_the_deadline(before: str, verdict: str, listed: bool) -> None:
-    world = replay(World(0).kill(6, 7), "GET /", before + "+" * 24)
+    world = replay(Sketch(0).kill(6, 7), "GET /", before + "+" * 24)
     check = checked(replay(world, "POST /rare", " +        +           x").case())
     assert (check.verdict, any("POST /rare" in line for line in check.not_checked)) == (verdict, listed)
 
 
 @pytest.mark.parametrize(("tolerate", "verdict"), [([], "unknown"), (["failures{GET /late}"], "valid")])
 def test_failures_that_begin_without_a_fault_and_go_on(tolerate: list[str], verdict: str) -> None:
-    world = replay(replay(World(0), "GET /", "+" * 30), "GET /late", " " * 12 + "x     x      x")
+    world = replay(replay(Sketch(0), "GET /", "+" * 30), "GET /late", " " * 12 + "x     x      x")
     world.facts["tolerate"] = tolerate
     assert checked(world.case()).verdict == verdict
 
 
 def test_an_outage_of_rare_names_that_passes_the_deadline_is_not_valid() -> None:
-    world = World(0, 40).kill(10, 11)
+    world = Sketch(0, 40).kill(10, 11)
     for name in "abcdefgh":
         replay(world, f"GET /{name}", "  +  +  +    x    x    x   +  +  +  +")
     assert checked(world.case()).verdict != "valid"
@@ -93,14 +94,14 @@ def test_an_outage_of_rare_names_that_passes_the_deadline_is_not_valid() -> None
 def test_a_silence_passes_a_limit_only_if_it_is_expected(
     is_planned: bool, tolerate: list[str], limit_s: float, expected: bool | None
 ) -> None:
-    world = World(0, 20).breaks("vanishes", 6, 12).users("sdk ask", 2, lambda: 0.2)
+    world = Sketch(0, 20).breaks("vanishes", 6, 12).users("sdk ask", 2, lambda: 0.2)
     world.facts["tolerate"] = tolerate
     assert holds(world.kill(6, 12) if is_planned else world, limit_s) is expected
 
 
 @pytest.mark.parametrize(("outcomes", "verdict"), [("x" * 40, "valid"), ("+" * 10 + "x" * 30, "invalid")])
 def test_urls_with_random_ids_share_their_baseline(outcomes, verdict):
-    world = World(0, 40).kill(10, 11)
+    world = Sketch(0, 40).kill(10, 11)
     for number in range(5):
         replay(world, "GET /", "+" * 10 + "x" + "+" * 29)
         for second, outcome in enumerate(outcomes):

@@ -4,16 +4,17 @@ import pytest
 
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.outages.outage_simulation import CLEAN, World, checked, result_of
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import CLEAN, checked, result_of
 
 ENDINGS = {"cancelled": None, "timed out": FAILED, "answered": OK}
 
 
-def working_until(seed: int, until_s: float, users: int = 4) -> World:
-    return World(seed).users(lambda at_s, _: "GET /" if at_s < until_s else None, users, lambda: 0.05 * users)
+def working_until(seed: int, until_s: float, users: int = 4) -> Sketch:
+    return Sketch(seed).users(lambda at_s, _: "GET /" if at_s < until_s else None, users, lambda: 0.05 * users)
 
 
-def hang(world: World, sent_s: float, until_s: float, ending: str, name: str = "GET /") -> None:
+def hang(world: Sketch, sent_s: float, until_s: float, ending: str, name: str = "GET /") -> None:
     times = world.ns(sent_s), world.ns(sent_s), world.ns(until_s)
     if ENDINGS[ending] is None:
         world.recorder.cancelled(name, *times)

@@ -7,7 +7,8 @@ import pytest
 from swarmproof.judge.checks import user_code
 from swarmproof.records.measurements.evidence import Place, Raised
 from swarmproof.records.measurements.latency import FAILED
-from tests.ground_truth.outages.outage_simulation import STOP, World, checked
+from tests.ground_truth.simulator.sketch import STOP, Sketch
+from tests.ground_truth.simulator.world import checked
 
 ADDRESS = "127.0.0.1:80"
 
@@ -36,7 +37,7 @@ def liveness(world, target):
     ],
 )
 def test_all_users_hang(target, kind, away_s, hangs_s, verdict):
-    world = World(0, 55).kill(10, 15).breaks("hangs", hangs_s).users("GET /", 2, lambda: 0.5)
+    world = Sketch(0, 55).kill(10, 15).breaks("hangs", hangs_s).users("GET /", 2, lambda: 0.5)
     world.faults[0].kind, world.faults[0].figures = kind, {"away_s": away_s}
     check = liveness(world, target)
     assert check.verdict == verdict
@@ -48,7 +49,7 @@ def test_all_users_hang(target, kind, away_s, hangs_s, verdict):
     [(18, "", "valid"), (40, "", "unknown"), (40, "fails", "invalid"), (40, "hangs", "invalid")],
 )
 def test_a_timeout_releases_the_user(until_s, then, verdict):
-    world = World(0, 55).kill(10, 15).users(lambda at_s, _: "GET /" if at_s < 10 else STOP, 1, lambda: 0.2)
+    world = Sketch(0, 55).kill(10, 15).users(lambda at_s, _: "GET /" if at_s < 10 else STOP, 1, lambda: 0.2)
     world.recorder.record("GET /", world.ns(10.1), world.ns(10.1), world.ns(until_s), FAILED)
     world.breaks(then, until_s).users("GET /", 1, lambda: 0.2, first_s=until_s + 0.2)
     assert liveness(world, pods()).verdict == verdict
@@ -58,7 +59,7 @@ def test_a_timeout_releases_the_user(until_s, then, verdict):
     ("back_s", "tolerate", "verdict"), [(99, [], "valid"), (15, [], "unknown"), (99, ["unrecovered"], "unknown")]
 )
 def test_the_script_is_not_blamed_for_exceptions_while_the_server_stays_down(back_s, tolerate, verdict):
-    world = World(0, 55).kill(10, 15).breaks("fails", 10, back_s).users("GET /")
+    world = Sketch(0, 55).kill(10, 15).breaks("fails", 10, back_s).users("GET /")
     world.facts["tolerate"] = tolerate
     case, place = world.case(), Place(task="U.get", line="u.py:8", exception="JSONDecodeError", is_check=False)
     case.latency.evidence.raised[place] = Raised(1, "", Counter([world.ns(40) // 10**9]))

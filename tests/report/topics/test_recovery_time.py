@@ -23,7 +23,8 @@ from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery
-from tests.ground_truth.outages.outage_simulation import World, checked
+from tests.ground_truth.simulator.sketch import Sketch
+from tests.ground_truth.simulator.world import checked
 from tests.report.test_summary import passed
 
 pytestmark = pytest.mark.usefixtures("without_details")
@@ -34,12 +35,12 @@ def busy(world):
 
 
 def failover():
-    return busy(World(1).kill(10, 14).breaks("hangs", 10, 10.5))
+    return busy(Sketch(1).kill(10, 14).breaks("hangs", 10, 10.5))
 
 
 def rare_request():
     """Only a request that is sent every 4 s meets the outage, which lasts for 1 s."""
-    world = World(1, end_s=60).kill(24, 25).breaks("fails", 24, 25, hits="kv delete")
+    world = Sketch(1, end_s=60).kill(24, 25).breaks("fails", 24, 25, hits="kv delete")
     return busy(world).users("kv delete", 1, think=lambda: 4, first_s=0.3)
 
 
@@ -53,7 +54,7 @@ def slow_request_of_another_target():
 
 
 def longer_outage_without_a_fault():
-    world = World(1, end_s=60).kill(40, 41).breaks("fails", 40, 41)
+    world = Sketch(1, end_s=60).kill(40, 41).breaks("fails", 40, 41)
     return busy(world).breaks("fails", 10, 15).users("GET /", 10, think=lambda: 0.05)
 
 
