@@ -16,6 +16,7 @@ from swarmproof.faults.recipes import Recipe
 from swarmproof.faults.selection import Choice, split_target
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.records.run.deploys import Deploy
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.disks import Names
@@ -93,6 +94,8 @@ class Injection:
     has_begun: bool = field(default=False, init=False)
     #: When the load began; None without one.
     load_start_ns: int | None = field(default=None, init=False)
+    #: The directory of the run, if it has a load.
+    run: RunDirectory | None = field(default=None, init=False)
     #: When it really began, if `inject` has waited for its moment.
     postponed_to_ns: int | None = field(default=None, init=False)
     #: When it was over, if it has ended by itself.

@@ -37,6 +37,7 @@ from swarmproof.judge.verdict import Examined, plural
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.records.loads.spikes import with_spikes
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.evidence import OTHERS
 from swarmproof.records.measurements.latency import LatencyStore
@@ -274,6 +275,11 @@ class Case:
         if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
         return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults, history)
+
+    @cached_property
+    def faults_and_spikes(self) -> list[FaultRecord]:
+        """What the system must recover from. Unlike `faults`, the spikes of a scheduled load excuse nothing."""
+        return with_spikes(self.faults, self.info.load, self.latency or LatencyStore(), self.recovery_bound_s)
 
     @cached_property
     def impacts(self) -> list[Impact]:

@@ -9,8 +9,10 @@ A form that people use for different loads, such as `50 in 30s` or `2,5`, is ref
 Used by the users (who keep to it), by plans and by the command line.
 """
 
+import math
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from swarmproof.records.durations import UNITS_S, parse_duration_s
@@ -110,6 +112,24 @@ def rate_at(stages: Stages, at_s: float) -> float:
             return stage.first_per_s + (stage.last_per_s - stage.first_per_s) * at_s / stage.duration_s
         at_s -= stage.duration_s
     return 0.0
+
+
+def multiplied(stages: Stages, begin_s: float, end_s: float, factor: int) -> Stages:
+    """Return stages with `factor` times the rate in a period. The last rate goes on, as in a schedule."""
+    if (final := stages[-1]).duration_s is not None:
+        stages = (*stages, Stage(final.last_per_s, final.last_per_s, None))
+    parts, at_s = [], 0.0
+    for first, last, duration_s in stages:
+        length_s = duration_s or math.inf
+        inside = min(max(begin_s - at_s, 0.0), length_s), min(max(end_s - at_s, 0.0), length_s)
+        for (from_s, to_s), times in zip(pairwise((0.0, *inside, length_s)), (1, factor, 1), strict=True):
+            if to_s == math.inf:
+                parts.append(Stage(first, first, None))
+            elif from_s < to_s:
+                low, high = (times * (first + (last - first) * (time_s / length_s)) for time_s in (from_s, to_s))
+                parts.append(Stage(low, high, to_s - from_s))
+        at_s += length_s
+    return tuple(parts)
 
 
 def _meanings(stage: re.Match[str], previous: str, *, counts_users: bool) -> Iterator[str]:

@@ -152,6 +152,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
             commands=self.commands,
             successes=lambda: self.request_counts().ok,
             wiring=self._services.wiring,
+            run=self.run,
         )
 
     def request_counts(self) -> Counts:

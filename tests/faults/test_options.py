@@ -228,6 +228,7 @@ KINDS_LEFT_OUT = {
     "reject": "it needs a packet network, and this cluster uses the proxy",
     "cpu-limit": "it is for containers",
     "evict": "it is for pods",
+    "spike": "it acts on the load",
     "rpc-errors": "a cluster has no WebSocket server",
     "kill-child": "its nodes have no child processes",
     "signal": "for a node without children it is `term`",

@@ -355,6 +355,10 @@ FEATURES = {
         "faults/kinds/test_clock.py::test_a_clock_jumps_and_is_right_again",
         "faults/kinds/test_clock.py::test_nobody_who_asks_for_the_time_means_no_effect",
     ),
+    "spike": (
+        "ground_truth/spikes/test_runs.py::test_the_server_gets_the_multiplied_load_and_then_the_usual_one[users]",
+        "ground_truth/spikes/test_runs.py::test_a_server_that_a_spike_breaks_is_invalid",
+    ),
     "command": (
         "faults/kinds/test_commands.py::test_a_command_with_a_check_is_seen_and_undone",
         "faults/kinds/test_commands.py::test_a_command_that_fails_says_why_and_is_undone",

@@ -19,7 +19,7 @@ from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.scheduling.probe import Probe
 from swarmproof.faults.scheduling.triggers import await_commits, hides_commits
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import ClusterWatch
@@ -132,7 +132,7 @@ class ActiveFault:
         if member in self._injection.may_exit:
             self._injection.exited.add(member)
             return True
-        if self.fault.hits_members or self._healed.is_set():
+        if self.fault.hits_members or self.record.kind == SPIKE or self._healed.is_set():
             return False
         names = {one.name for target in self._injection.targets for one in target.members}
         homes = {target.name for target in self._injection.targets if member in target.members}
@@ -365,7 +365,7 @@ class ActiveFault:
 
     def _describe(self) -> str:
         record = self.record
-        if not self.fault.hits_members:
+        if not self.fault.hits_members and record.kind != SPIKE:
             return f"{record.how} against {record.chosen}"
         if self._is_between_services:
             return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"

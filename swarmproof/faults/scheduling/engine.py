@@ -34,7 +34,8 @@ from swarmproof.faults.selection import (
 )
 from swarmproof.faults.variants import implementation, use_of
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import Network
 from swarmproof.targets.runtime.agent.node import AgentNode
@@ -87,6 +88,7 @@ class FaultEngine:
         commands: Commands | None = None,
         successes: Callable[[], int] = lambda: 0,
         wiring: Mapping[str, Wiring] | None = None,
+        run: RunDirectory | None = None,
     ) -> None:
         """`operations` counts the load's operations so far. `wiring` says how the plan connects the targets."""
         self._targets = targets
@@ -99,6 +101,7 @@ class FaultEngine:
         self._successes = successes
         self._commands = commands
         self._wiring = wiring
+        self._run = run
         self._lock = threading.Lock()
         self._deciding = threading.Lock()
         self._active: list[ActiveFault] = []
@@ -136,6 +139,8 @@ class FaultEngine:
         check_spec(spec)
         refuse_command(spec.kind, spec.options)
         check_live(spec, self._targets, self._link_control, self._wiring)
+        if spec.kind == SPIKE and (why := self._why_no_spike()):
+            raise FaultRefused(f"{spec.what} was not injected: {why}")
         number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
         active = self._start_when_allowed(record, spec, is_live=True)
@@ -297,7 +302,7 @@ class FaultEngine:
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
-                refused = self._in_the_way_of(spec.selection) if is_live else ""
+                refused = self._in_the_way_of(spec.selection) if is_live and spec.kind != SPIKE else ""
                 try:
                     choice = self._choose(spec, rng)
                     reason = ("" if is_live else self._why_held()) or self._not_yet(record.target, choice)
@@ -338,11 +343,21 @@ class FaultEngine:
 
     def _choose(self, spec: FaultSpec, rng: random.Random) -> Choice:
         fault = self._fault_for(spec)
+        if spec.kind == SPIKE:
+            if why := self._why_no_spike():
+                raise NotNow(why)
+            return Choice((), "a spike acts on the whole load", None)
         if not fault.hits_members:
             return Choice((), "the plan specifies the command", None)
         choice = choose(self._targets, spec.selection, rng)
         with CATALOGUE.blaming(spec.kind, passing=(NotNow,)):
             return fault.widen(choice, rng)
+
+    def _why_no_spike(self) -> str:
+        """The factors of two spikes would multiply."""
+        if self._load_start_ns is None:
+            return "there is no load to multiply"
+        return "another spike was active" if any(record.kind == SPIKE for record in self.active()) else ""
 
     def _in_the_way_of(self, target: str) -> str:
         """Why a live fault on `target` is not even waited for; "" for nothing.
@@ -387,6 +402,7 @@ class FaultEngine:
             record.target,
             self._commands,
         )
+        injection.run = self._run
         active = ActiveFault(
             record,
             fault,

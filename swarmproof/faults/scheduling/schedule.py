@@ -15,9 +15,11 @@ from swarmproof.faults.fault import CLIENT_LINKS, MEMBER_TARGETS, PEER_LINKS
 from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.kinds.deploy_options import ROLLBACK_AFTER, check_options, needs_plan, shown_value, version_of
 from swarmproof.faults.kinds.sources import FROM
+from swarmproof.faults.kinds.spike import why_invalid_spike
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
+from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET
 from swarmproof.targets.network.packet_toxics import LINK_TOXICS, read_toxics
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
 from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS, split_http
@@ -183,7 +185,7 @@ def parse_fault(text: str) -> FaultSpec:
     clauses = _clauses(rest.split())
     words, toxics, links, options = _arguments(kind, clauses.pop("target"))
     refuse_command(kind, options)
-    target = " ".join(words)
+    target = " ".join(words) or (SPIKE_TARGET if kind == SPIKE else "")
     if not target:
         raise FaultMistake(f"{text!r} names no target; it can be {TARGET_FORMS}")
     try:
@@ -256,6 +258,8 @@ def fault_spec(
 def check_spec(spec: FaultSpec) -> None:
     """Whether the kind can be told these things, and can be aimed like this. Errors: FaultMistake."""
     fault = CATALOGUE[check_kind(spec.kind)]
+    if spec.kind == SPIKE and (why := why_invalid_spike(spec.target, spec.heal_after_s)):
+        raise FaultMistake(why)
     selector, _ = split_target(spec.target)
     selectors = MEMBER_TARGETS if spec.source else fault.selectors
     if spec.source and spec.links == PEER_LINKS:

@@ -6,8 +6,9 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.registry import Registry
 from swarmproof.records.measurements.roles import is_connection_attempt  # noqa: F401  (it was released here)
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.records.run.run_info import RunInfo, TargetInfo
+from swarmproof.records.run.traffic import is_loopback_host
 
 #: The protocol whose operations are written down one by one, in the history.
 WITH_HISTORY: Final = "kv"
@@ -73,6 +74,14 @@ class Clients:
         pods = {name for target in entered for name in target.member_names_at(fault.requested_ns)}
         return fault.ends_nodes and bool(pods) and pods <= set(fault.members)
 
+    def is_target(self, address: str) -> bool:
+        """Whether a `host:port` is known to belong to a target."""
+        if is_loopback_host(address.rpartition(":")[0].strip("[]")):
+            return any(self._listening_at(address)) or any(target.is_entered_at(address) for target in self._targets)
+        return any(
+            target.is_entered_at(address) or address in re.split("[/,@]", target.address) for target in self._targets
+        )
+
     def misses(self, fault: FaultRecord) -> bool:
         """Whether it hit only clusters that neither the users nor another target use."""
         hit = self._hit_by(fault)
@@ -83,7 +92,7 @@ class Clients:
         if not self._targets:  # nobody says what there was: the history, if there is one, is what faults are about
             return Affected(self._of(WITH_HISTORY) or self._names, True)
         hit = self._hit_by(fault)
-        if fault.kind == COMMAND and not hit:  # it may have done anything to anybody
+        if fault.kind in (COMMAND, SPIKE) and not hit:  # it may have done anything to anybody
             return Affected(self._names, self._names == self._of(WITH_HISTORY))
         hit = [target for target in hit if target.name not in self._unused]
         found = {name for target in hit for name in self._operations_of(target)}

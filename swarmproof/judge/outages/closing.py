@@ -64,7 +64,7 @@ class Closing:
     def shortage(self) -> str:
         """A clause if the successes since the last fault are so few that they may be luck; otherwise ""."""
         requests, last = self._requests, self._faults[-1] if self._faults else None
-        if not last or last.healed_s >= requests.end_s or only_slows(last.fault):
+        if not last or last.healed_s >= requests.end_s or only_slows(last.fault) or last.fault.is_scheduled_load:
             return ""
         latency = requests.latency
         if latency.outcomes(None, last.first + 2)[0] >= IN_A_ROW or latency.evidence.streams.flowing_seconds():

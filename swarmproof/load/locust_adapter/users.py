@@ -4,10 +4,12 @@ import sys
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from traceback import walk_stack
-from typing import Any, Final, Literal
+from typing import Any, ClassVar, Final, Literal
+from weakref import WeakSet
 
 import gevent
 from gevent import getcurrent
+from gevent.pool import Group
 from locust import SequentialTaskSet, User
 from locust.exception import CatchResponseError
 from locust.user import users as locust_users
@@ -28,6 +30,20 @@ WAITING: Final = LOCUST_STATE_WAITING
 STOPPING: Final = LOCUST_STATE_STOPPING
 
 Sleep = Callable[[Any, float], None]
+
+
+class SpikeGroup(Group):  # type: ignore[misc]
+    """The `group` of the users that a spike adds."""
+
+    instances: ClassVar[WeakSet["SpikeGroup"]] = WeakSet()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.instances.add(self)
+
+
+def is_added_by_spike(user: Any) -> bool:
+    return isinstance(vars(user).get("_group"), SpikeGroup)
 
 
 def state_of(user: Any) -> str | None:

@@ -70,6 +70,15 @@ class Coordinator:
             group.end_at(elapsed_ns - group.start_ns, ending)
         self._send_orders()
 
+    def multiply(self, begin_ns: int, end_ns: int, factor: int) -> dict[str, int]:
+        """Multiply the rates in a period (monotonic), and return by group how many arrivals are due in it."""
+        due = {}
+        for name, group in self.groups.items():
+            zero_ns = self.origin_ns + group.start_ns
+            due[name] = group.multiply(begin_ns - zero_ns, end_ns - zero_ns, factor)
+        self._send_orders()
+        return due
+
     def stop(self) -> None:
         """Locust tells the workers only after the master's listeners of `test_stop`, which may take long."""
         if not self.is_stopped:

@@ -34,6 +34,8 @@ class GroupCoordinator:
 
     def __init__(self, group: LoadGroup, schedule: Schedule | None, *, is_alone: bool = False) -> None:
         self.group, self._schedule, self._is_alone = group, schedule, is_alone
+        self._planned = schedule
+        self._spikes: dict[int, tuple[int, int, int]] = {}  # by their begin
         self.start_ns = round(group.start_s * NS_PER_S)
         self.statuses: dict[str, Status] = {}
         self.end_ns = None if group.end_s is None else round(group.end_s * NS_PER_S) - self.start_ns
@@ -70,6 +72,15 @@ class GroupCoordinator:
         if ending is not Ending.COMPLETE and (self._cap_ns is None or at_ns < self._cap_ns):
             self._cap_ns = at_ns
         self._tell(self.statuses)
+
+    def multiply(self, begin_ns: int, end_ns: int, factor: int) -> int:
+        """Add a spike to a rate without iterations, or move its end. Returns how many arrivals are due in it."""
+        if self._planned is None or self.group.iterations:
+            return 0
+        self._spikes[begin_ns] = begin_ns, end_ns, factor
+        self._schedule = self._planned.with_spikes(list(self._spikes.values()))
+        self._tell(self.statuses)
+        return self.due(end_ns) - self.due(begin_ns)
 
     def note(self, worker: str, status: Status) -> None:
         self.statuses[worker] = status
@@ -145,6 +156,7 @@ class GroupCoordinator:
             share_from_ns=self._periods[-1][0] if self._periods else 0,
             positions=self._positions.get(worker, []),
             cycle=self._cycle,
+            spikes=list(self._spikes.values()),
             grants={key: (self._iterations.granted(worker, key), self._is_last_grant(key)) for key in keys},
         )
 

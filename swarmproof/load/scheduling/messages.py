@@ -34,6 +34,8 @@ class Order:
     share_from_ns: int = 0
     positions: Sequence[int] = ()
     cycle: int = 1
+    #: The begin, the end and the factor of each spike of the rate so far.
+    spikes: Sequence[tuple[int, int, int]] = ()
     #: By key, the iterations granted so far, and whether no more will follow. Unchanged keys may be missing.
     grants: Mapping[int, tuple[int, bool]] = field(default_factory=dict)
 

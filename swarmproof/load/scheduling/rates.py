@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
@@ -56,6 +56,13 @@ class RateExecutor(Executor):
         assert schedule is not None
         self._arrivals = Arrivals(schedule, int(options.value(environment.parsed_options, "max_lateness") * NS_PER_S))
         self._share: Share | None = None
+        self._planned = schedule
+        self._spikes: Sequence[tuple[int, int, int]] = []
+
+    @property
+    def started(self) -> int:
+        """How many arrivals have found a user."""
+        return self._arrivals.issued - self._backlog() - self.state.failed_starts
 
     def follow(self, origin_ns: int, order: Order) -> None:
         super().follow(origin_ns, order)
@@ -64,6 +71,11 @@ class RateExecutor(Executor):
             self._arrivals.end_at(self.leave_ns - self.start_ns)
         if order.end_ns is not None:
             self._arrivals.end_at(order.end_ns)
+        if order.spikes and order.spikes != self._spikes:
+            self._spikes = order.spikes
+            self._arrivals.reschedule(self._planned.with_spikes(order.spikes))
+            if self._share:
+                self._take_share(self._share)  # the next arrival may be due earlier now
         share = Share(order.share_from_ns, tuple(order.positions), order.cycle)
         if self._share is None or share.index != self._share.index:
             if self._share and (late_ns := monotonic_ns() - self.start_ns - share.from_ns) > 0:

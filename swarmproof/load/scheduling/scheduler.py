@@ -32,6 +32,7 @@ from swarmproof.load.scheduling.executor import Executor
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.participant import Participant, Statuses
 from swarmproof.load.scheduling.rates import RequestRate
+from swarmproof.load.scheduling.spikes import Spikes
 from swarmproof.load.timing.open_load import check_options
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
@@ -40,6 +41,8 @@ from swarmproof.records.loads.resolution import declared_class
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.spike_protocol import SpikeFiles
+from swarmproof.records.run_directory import RunDirectory
 
 logger = logging.getLogger(__name__)
 
@@ -64,6 +67,7 @@ class Scheduler:
         self._coordinator: Coordinator | None = None
         self._participant: Participant | None = None
         self._test = 0
+        self._spikes = Spikes(environment)
         #: The classes for which the load shape has asked by name.
         self.shape_classes: set[str] = set()
 
@@ -74,11 +78,13 @@ class Scheduler:
             around_start(runner, self._on_users_asked)
         if not self._is_master:
             runner.register_message(ORDER, self._on_order)
+        self._spikes.listen()
         hooks.worker_report.add_listener(self._on_worker_report)
         hooks.report_to_master.add_listener(self._on_report_to_master)
         hooks.test_start.add_listener(self._on_test_start)
         prepend_listener(hooks.test_stopping, self._stop)
         prepend_listener(hooks.test_stop, self._send_last_status)
+        prepend_listener(hooks.test_stop, self._spikes.join)
         hooks.test_stop.add_listener(self._warn_of_shortfalls)
         hooks.user_error.add_listener(self._stop_user_without_tasks)
         hooks.quitting.add_listener(self._on_quitting)
@@ -148,6 +154,10 @@ class Scheduler:
         if self._coordinator:
             self._coordinator.end_at(self._coordinator.elapsed_ns, Ending.RUN_TIME)
 
+    def serve_spikes(self, run: RunDirectory) -> None:
+        """Multiply the load whenever the supervisor asks for it. It never returns."""
+        self._spikes.serve(SpikeFiles(run), self._coordinator)
+
     def outcomes(self) -> dict[str, GroupOutcome]:
         return self._coordinator.outcomes() if self._coordinator else {}
 
@@ -199,6 +209,7 @@ class Scheduler:
             self._participate()
         if (self.profile.schedules_tasks or self.profile.fresh_classes) and not self._is_master:
             schedule_tasks(self.enrol, self.profile.fresh_classes)
+        self._spikes.begin_test(self.profile, self._participant)
 
     def _publish(self) -> None:
         parsed = self._environment.parsed_options
@@ -249,7 +260,7 @@ class Scheduler:
 
     def _stop(self, **_: Any) -> None:
         ARRIVAL_QUEUE.clear(self._environment)
-        for part in (self._coordinator, self._participant):
+        for part in (self._coordinator, self._participant, self._spikes):
             if part:
                 part.stop()
 
@@ -270,6 +281,7 @@ class Scheduler:
 
     def _on_quitting(self, **_: Any) -> None:
         """After a signal, Locust stops the test only after the listeners of `quitting`, which may take long."""
+        self._spikes.stop()
         if self._participant and not self._participant.is_stopped:
             self._stop()
             self._send_last_status()

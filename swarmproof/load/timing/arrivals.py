@@ -23,7 +23,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.rates import Stage
+from swarmproof.records.rates import Stage, multiplied
 
 #: Expected arrivals in a slot: some microseconds of numpy for each, and the work to start in the middle of one.
 SLOT: Final = 1024
@@ -90,9 +90,17 @@ class Schedule:
     def __init__(self, stages: Sequence[Stage], kind: str = CONSTANT, seed: int = 0) -> None:
         if kind not in KINDS:
             raise ValueError(f"unknown kind of arrivals {kind!r}: choose one of {', '.join(KINDS)}")
+        self._stages = tuple(stages)
         self._timeline = Timeline(stages)
         self._kind = kind
         self._seed = seed
+
+    def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> "Schedule":
+        """Multiply the rate, each time from an offset to another by a factor. Earlier arrivals do not change."""
+        stages = self._stages
+        for begin_ns, end_ns, factor in spikes:
+            stages = multiplied(stages, begin_ns / NS_PER_S, end_ns / NS_PER_S, factor)
+        return Schedule(stages, self._kind, self._seed)
 
     def due_before(self, offset_ns: int) -> int:
         """How many arrivals the schedule has before this time."""
@@ -194,6 +202,12 @@ class Arrivals:
         self._shares = [earlier for earlier in self._shares if earlier.from_ns < share.from_ns] + [share]
         # In search of its next arrival, it may have passed some that are now its own.
         self._enter(self._slot if has_earlier else self._schedule.slot_at(share.from_ns))
+
+    def reschedule(self, schedule: Schedule) -> None:
+        """Go on with a schedule that differs only in the future. No arrival is handed out twice."""
+        self._schedule = schedule
+        if self._shares and not self._is_closed:
+            self._enter(min(self._slot, schedule.slot_at(self._shares[-1].from_ns)))
 
     def end_at(self, offset_ns: int) -> None:
         """Let nothing be due from this time on."""

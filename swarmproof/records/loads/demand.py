@@ -12,7 +12,7 @@ from swarmproof.records.loads.profile import TASKS, LoadGroup
 from swarmproof.records.rates import Stage
 
 
-class _Segment(NamedTuple):
+class Segment(NamedTuple):
     begin_s: float
     end_s: float
     first: float
@@ -22,21 +22,21 @@ class _Segment(NamedTuple):
         return self.first + (self.last - self.first) * (at_s - self.begin_s) / (self.end_s - self.begin_s)
 
 
-def _segments(group: LoadGroup) -> Iterator[_Segment]:
+def segments(group: LoadGroup) -> Iterator[Segment]:
     stages = group.rate_stages or group.user_stages or (Stage(1, 1, None),)
     begin_s = group.start_s
     for first, last, duration_s in stages:
         if duration_s:
-            yield _Segment(begin_s, begin_s + duration_s, first, last)
+            yield Segment(begin_s, begin_s + duration_s, first, last)
             begin_s += duration_s
     if group.end_s is None:
-        yield _Segment(begin_s, math.inf, stages[-1].last_per_s, stages[-1].last_per_s)
+        yield Segment(begin_s, math.inf, stages[-1].last_per_s, stages[-1].last_per_s)
 
 
 def amount(group: LoadGroup, begin_s: float, end_s: float) -> float:
     """Return the arrivals, or else the user-seconds, that the stages ask for in a finite period."""
     total = 0.0
-    for segment in _segments(group):
+    for segment in segments(group):
         first_s, last_s = max(begin_s, segment.begin_s), min(end_s, segment.end_s)
         if first_s < last_s:
             total += (last_s - first_s) * segment.level_at((first_s + last_s) / 2)
@@ -59,7 +59,7 @@ def is_over_by(group: LoadGroup, at_s: float) -> bool:
 def active_periods(group: LoadGroup) -> list[tuple[float, float]]:
     """Return the periods in which the stages ask for anything. The last may be endless."""
     periods = []
-    for begin_s, end_s, first, last in _segments(group):
+    for begin_s, end_s, first, last in segments(group):
         if first or last:
             first_user_s = (end_s - begin_s) / last if group.user_stages and not first else 0.0
             periods.append((begin_s + first_user_s, end_s))

@@ -42,7 +42,12 @@ class TimesDuring(NamedTuple):
 
 
 def periods_of(faults: Iterable[FaultRecord], stop: int) -> list[Period]:
-    """Return the periods of the faults that took effect. One that was not healed lasts until second `stop`."""
+    """Return the periods of the faults that took effect. One that was not healed lasts until second `stop`.
+
+    Scheduled spikes divide a run into phases only if it has no other fault.
+    """
+    faults = list(faults)
+    faults = [fault for fault in faults if not fault.is_scheduled_load] or faults
     return [
         Period(
             min(fault.requested_ns or fault.effect_ns, fault.effect_ns),

@@ -28,6 +28,11 @@ NOTHING_WRITTEN: Final = "nothing_written"
 # The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
 QUIET_FROM_S: Final = "quiet_from_s"
 QUIET_UNTIL_S: Final = "quiet_until_s"
+#: The kind and the target of a period of higher load, whether a fault or the load's schedule has caused it.
+SPIKE: Final = "spike"
+SPIKE_TARGET: Final = "load"
+#: The figure of an injected spike: the share of its load that the generator delivered.
+DELIVERED: Final = "delivered"
 #: The kinds that act on connections or packets.
 NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
 #: For stored runs whose records lack these traits.
@@ -98,6 +103,8 @@ class FaultRecord:
     seen_later: str = ""
     #: Its kind is meant to delay requests. Read it as `slows`, and `is_deadly` as `ends_nodes`.
     only_slows: bool = False
+    #: It is a spike in the load's schedule, and was not injected.
+    is_scheduled_load: bool = False
 
     @property
     def ends_nodes(self) -> bool:
@@ -183,12 +190,19 @@ class InjectedStatus(NamedTuple):
 
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:
     """Add the present state of a fault; the last line of an id holds."""
-    values = {key: value for key, value in asdict(record).items() if key != "deploy" or value}
+    values = {
+        key: value for key, value in asdict(record).items() if key not in ("deploy", "is_scheduled_load") or value
+    }
     append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(values)) + "\n")
 
 
 def read_faults(run: RunDirectory) -> list[FaultRecord]:
     """The faults of a run by time, each in its last recorded state; damaged lines are skipped."""
+    return [record for record in read_faults_and_spikes(run) if not record.is_scheduled_load]
+
+
+def read_faults_and_spikes(run: RunDirectory) -> list[FaultRecord]:
+    """As `read_faults`, with the scheduled spikes that were stored when the run was judged."""
     latest = {record.id: record for record in parsed_lines(run, run.file(FAULTS_JSONL), _record_in)}
     return sorted(latest.values(), key=lambda record: (record.requested_ns, record.id))
 
@@ -211,7 +225,7 @@ def _record_in(line: str) -> FaultRecord | None:
         all(isinstance(text, str) for text in (*texts, record.seen_first, record.seen_later))
         and all(isinstance(time, int) for time in times if time is not None)
         and all(isinstance(names, list) and all(isinstance(name, str) for name in names) for names in lists)
-        and all(isinstance(flag, bool) for flag in flags)
+        and all(isinstance(flag, bool) for flag in (*flags, record.is_scheduled_load))
         and all(isinstance(table, dict) for table in tables)
         and all(isinstance(number, int | float) for number in numbers if number is not None)
     )

@@ -13,9 +13,9 @@ from swarmproof.report.numbers import count
 _TIMES: Final = (Measure.MEDIAN, Measure.WAITS)
 
 
-def changes_text(table: ChangeTable, faults: int) -> str:
+def changes_text(table: ChangeTable, faults: int, noun: str = "fault") -> str:
     """Such as `PUT send suffered most: 14 times slower during the fault (p50 from 410 ms to 5.7 s)`."""
-    return "; ".join(_clauses(table, "the fault" if faults == 1 else "the faults"))
+    return "; ".join(_clauses(table, f"the {noun}" if faults == 1 else f"the {noun}s"))
 
 
 def most_slowed(table: ChangeTable) -> tuple[Row, Change] | None:

@@ -13,6 +13,7 @@ from swarmproof.report.changes.sentences import changes_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.topics.load_account import connections_summary
+from swarmproof.report.topics.lowered_load import lowered_load_text, noun_for
 from swarmproof.report.topics.recovery import injected, recovery_time
 
 
@@ -70,13 +71,17 @@ def _requests_text(contents: Contents, replies: Value) -> str:
         parts.append("including replies with a 2xx status that the client rejected")
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
         parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
-    faults = len(injected(contents))
+    faults = injected(contents)
+    compared = [fault for fault in faults if not fault.is_scheduled_load] or faults
     times = (
-        changes_text(contents.changes, faults) if faults and contents.changes.has_faults else _times(contents.latency)
+        changes_text(contents.changes, len(compared), noun_for(faults))
+        if faults and contents.changes.has_faults
+        else _times(contents.latency)
     )
     if times and any(target.is_relayed for target in contents.info.targets):
         times += " (times include the relay's tunnel)"
-    return "; ".join(filter(None, [", ".join(parts), *of_breaker, times]))
+    lowered = lowered_load_text(faults, contents.info.load, contents.latency) if faults else ""
+    return "; ".join(filter(None, [", ".join(parts), *of_breaker, times, lowered]))
 
 
 def reply_checks_text(contents: Contents) -> str:

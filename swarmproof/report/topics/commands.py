@@ -70,7 +70,7 @@ def repeat_notes(contents: Contents) -> list[str]:
         notes.append(f"It waits for {some(workers, 'worker')}, started as before.")
     if invocation.variables:
         notes.append(f"Set {', '.join(invocation.variables)} as in env= of run_plan.")
-    if len(contents.faults) > (info.planned_faults or 0):
+    if sum(not fault.is_scheduled_load for fault in contents.faults) > (info.planned_faults or 0):
         notes.append("Faults that were injected by hand are not repeated.")
     return notes
 

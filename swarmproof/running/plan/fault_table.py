@@ -10,6 +10,7 @@ from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.options import RESERVED
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
+from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET
 from swarmproof.targets.tables import Duration
 
 #: Part of the format of run.json: every stored fault has these keys, with null for an option that was not given.
@@ -71,6 +72,7 @@ class FaultTable(BaseModel):
                 _check_option(table.get("kind"), key, value)
         # For a command, `target` is only a label. Released options stay attributes, and keys of run.json.
         label = {"target": "system"} if table.get("kind") == COMMAND else {}
+        label |= {"target": SPIKE_TARGET} if table.get("kind") == SPIKE else {}
         return {**dict.fromkeys(FAULT_OPTIONS), **label, **table}
 
     @field_validator("kind")

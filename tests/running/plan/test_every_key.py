@@ -330,6 +330,7 @@ def test_an_option_of_a_fault_reaches_its_own_kind_only(kind):
     accepted = {option.name for option in CATALOGUE[kind].accepts}
     required = {option.name: option.example.strip("'") for option in CATALOGUE[kind].accepts if option.required}
     fault = {"kind": kind, "at": 1, **required, **({"toxics": ["drop"]} if kind == "link" else {})}
+    fault |= {"for": 1} if kind == "spike" else {}
     for target in ("follower", "leader", "all"):
         with contextlib.suppress(ValueError):
             fault = FaultTable.model_validate(fault | {"target": target}) and fault | {"target": target}

@@ -83,6 +83,7 @@ def test_nodes_that_the_plans_own_faults_isolate_stay_isolated_without_them():
 def test_each_kind_of_fault_has_a_recipe_or_a_reason_to_have_none():
     # These need options that only the user knows, or are covered by another kind.
     without = {"command", "signal", "mode", "rpc-errors", "kill-compacting", "rolling-kill", "restart"}
+    without.add("spike")  # it belongs to no service, and `with_triggers` adds it
     assert {kind for kind, _ in ranked_recipes()} == set(CATALOGUE) - without
 
 

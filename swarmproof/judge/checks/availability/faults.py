@@ -16,6 +16,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.deploys import coverage_of
 from swarmproof.judge.checks.availability.liveness import recorded_types
 from swarmproof.judge.checks.availability.queued_messages import queued_at
+from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.counterexamples.explain import moment_of
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.history import Ints
@@ -28,11 +29,13 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import (
     ALL_SYNCED,
+    DELIVERED,
     FILES_ELSEWHERE,
     HTTP_REPLACED,
     HTTP_UNPARSED_BYTES,
     HTTP_UNSAFE,
     NOTHING_WRITTEN,
+    SPIKE,
     WAITED_S,
     FaultPeriod,
     FaultRecord,
@@ -190,6 +193,8 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, An
     if fault.figures.get(FILES_ELSEWHERE):
         advice = default_next_step(UNREACHED_FILES, UNKNOWN)
         return Message(f"did not reach all files ({fault.observed})", advice), detail
+    if fault.kind == SPIKE and (shortfall := _shortfall_of_spike(fault)):
+        return shortfall, detail
     if fault.figures.get(NOTHING_WRITTEN):
         advice = "keep the data in {data} or name its folder with `data`, and add a task that writes"
         return Message("had nothing to discard: no data was being written to that disk", advice), detail
@@ -221,6 +226,15 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, An
             text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
             return Message(text, "see in the server's log why the final reads failed", details=text), detail
     return None, detail
+
+
+def _shortfall_of_spike(fault: FaultRecord) -> Message | None:
+    if (share := fault.figures.get(DELIVERED)) is None:
+        return Message("is not known to have been delivered in full", "let the load go on after the spike")
+    if share >= 1 - MAX_MISSING_SHARE:
+        return None
+    step = "give a rate more users, or add workers; with fixed users, see why the added ones ended"
+    return Message(f"was not delivered: the generator sent only {share:.0%} of it in time", step)
 
 
 def _due_ns(fault: FaultRecord) -> int:

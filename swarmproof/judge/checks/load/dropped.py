@@ -44,7 +44,7 @@ def _cleared_outages(case: Case) -> Iterator[tuple[float, float]]:
     handled_share = handled / (handled + load.unissued) if load.unissued else 1.0
     backlog_from_s = (start_ns + handled_share * ((load.end_ns or 0) - start_ns)) / NS_PER_S
     for impact in case.impacts:
-        if not (only_slows(impact.fault) or impact.unrecovered):
+        if not (only_slows(impact.fault) or impact.fault.is_scheduled_load or impact.unrecovered):
             for begin_s, end_s in impact.downtime:
                 if impact.begin_s + end_s + 1 < backlog_from_s:  # drops are known only by their second
                     yield impact.begin_s + begin_s, impact.begin_s + end_s

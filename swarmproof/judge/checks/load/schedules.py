@@ -86,6 +86,8 @@ class _Schedule:
             return None
         in_outages = 0.0  # an outage occupies any number of users
         for impact in (impact for impact in self._case.impacts if not only_slows(impact.fault)):
+            if impact.fault.is_scheduled_load:  # the held-back tasks are the very load that was to be tested
+                continue
             at_s = self._case.seconds(impact.fault.requested_ns)
             for begin_s, end_s in impact.downtime:
                 in_outages += arrivals_until(self._group, at_s + end_s) - arrivals_until(self._group, at_s + begin_s)

@@ -150,7 +150,7 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     whole, name = case.latency or LatencyStore(), limit.operation
     # A fault may fall into the warm-up of --reset-stats; a limit on its effect must still see it.
     store = names.store_for(whole.measured() if limit.phase in (None, BEFORE) else whole, name)
-    samples = Samples.of(store, limit, stretches_of(case.faults, limit.phase, _whole(store)), store.span())
+    samples = Samples.of(store, limit, stretches_of(case.faults_and_spikes, limit.phase, _whole(store)), store.span())
     if samples is None and (why := why_inapplicable(store, limit)):
         return Result.unknown(limit, why)
     if samples and names.is_last_word(store, name) and samples.request != names.find_request(whole, name):
@@ -158,14 +158,18 @@ def _result_of(case: "Case", limit: Limit) -> Result:
     if samples and limit.metric in ("rate", *limits.TOTALS) and not (limit.is_upper and limit.window_s):
         requests = [samples.request] if samples.request else []
         samples = replace(samples, load=PlannedWork(case.info.load, whole).working_span(store.span(), requests))
-    measured = _measure(case.faults, samples) if samples else None
+    measured = _measure(case.faults_and_spikes, samples) if samples else None
     remarks = "".join(f" ({text})" for text in _remarks(samples, measured)) if samples else _who_measures(whole, limit)
     if samples and (measured is None or limit.holds(measured)) and (why := why_no_reply_was_timed(samples)):
         return Result.unknown(limit, why)
     if samples and measured is None and (why := why_refused_calls_may_miss(samples)):
         return Result.unknown(limit, why)
     is_missed = measured is None or not limit.holds(measured)
-    if samples and is_missed and (why := why_stalls_may_explain(samples, measured, partial(_measure, case.faults))):
+    if (
+        samples
+        and is_missed
+        and (why := why_stalls_may_explain(samples, measured, partial(_measure, case.faults_and_spikes)))
+    ):
         return Result.unknown(limit, why, measured)
     if samples is None or measured is None:
         text = f"{limit.left} was not measured{names.name_note(whole, name)}{remarks}"

@@ -56,6 +56,8 @@ class PlannedTimes:
         if self._scheduler:
             self._timers.spawn(self._follow_scheduler, self._scheduler)
         if run and PLAN_CONTEXT.get(self._environment):
+            if scheduler := SCHEDULER.get(self._environment):
+                self._timers.spawn(guarded(scheduler.serve_spikes), run)
             if warm_s := warm_up_s(self._environment):
                 self._timers.spawn(self._warm_up, start_ns / NS_PER_S + warm_s)
             if not options_of(self._environment).run_time:

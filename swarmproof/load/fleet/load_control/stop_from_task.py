@@ -16,6 +16,7 @@ from locust.runners import STATE_CLEANUP, Runner
 from swarmproof.load.fleet.observing.script_endings import note_quit
 from swarmproof.load.locust_adapter.runners import wrap_shutdown
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
+from swarmproof.load.locust_adapter.users import SpikeGroup
 from swarmproof.load.locust_adapter.visits.slots import slot_of
 from swarmproof.records.tracking.lineage import lineage
 
@@ -33,8 +34,11 @@ class StopFromTask:
         wrap_shutdown(runner, partial(self._call, user_returns=True), partial(self._call, user_returns=False))
 
     def _call(self, method: Callable[[], None], *, user_returns: bool) -> None:
-        users, current = self._runner.user_greenlets, gevent.getcurrent()
-        if current is self._stopping or not attempt(lambda: any(one in users for one in lineage(current)), False):
+        groups, current = (self._runner.user_greenlets, *SpikeGroup.instances), gevent.getcurrent()
+        users = attempt(
+            lambda: next((group for one in lineage(current) for group in groups if one in group), None), None
+        )
+        if current is self._stopping or users is None:
             method()
             return
         note_quit(sys.exception())

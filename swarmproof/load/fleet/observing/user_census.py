@@ -27,6 +27,7 @@ from swarmproof.load.locust_adapter.task_counts import count_tasks
 from swarmproof.load.locust_adapter.task_lists import declared_tasks, task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.users import (
     WAITING,
+    is_added_by_spike,
     is_between_tasks,
     pacing_s,
     state_of,
@@ -73,6 +74,8 @@ class UserCensus:
         self._with_load: set[str] = set()
         #: Those of their users that have left in this second. They count for it, however briefly they ran.
         self._just_left: Counter[str] = Counter()
+        #: The users of a spike. Locust does not know them, so they are in neither `_asked` nor `_running`.
+        self._added: Counter[str] = Counter()
 
     def start(self) -> None:
         if not self._is_installed:
@@ -85,6 +88,7 @@ class UserCensus:
         self._running, self._task_runs, self._listed_classes = Counter(), {}, set()
         self._is_loading, self._next_second, self._kept_ended = True, _this_second(), Counter()
         self._with_load = {group.name for group in profile_of(self._environment).class_groups}
+        self._added.clear()
         self._just_left.clear()
 
     def keep_ended(self, users: Counter[str]) -> None:
@@ -123,8 +127,9 @@ class UserCensus:
         for second in range(self._next_second, end_s) if self._is_loading else ():
             for class_name, asked in self._asked.items():
                 account = recorder.evidence.load.classes[class_name]
-                account.asked[second] = asked + self._kept_ended[class_name] + self._just_left[class_name]
-                account.running[second] = self._running[class_name] + self._just_left[class_name]
+                others = self._just_left[class_name] + self._added[class_name]
+                account.asked[second] = asked + self._kept_ended[class_name] + others
+                account.running[second] = self._running[class_name] + others
             self._just_left.clear()
         self._next_second = end_s
 
@@ -144,12 +149,16 @@ class UserCensus:
         state.life, state.lane = life, None  # another user's task may have started it
         user.greenlet.rawlink(partial(self._on_user_end, user, life))
         wrap_on_stop(user, partial(_note_end_and_stop, user))
+        recorder.evidence.load.classes[class_name].started += 1
+        if is_added_by_spike(user):
+            self._count_users(_this_second())
+            self._added[class_name] += 1
+            return
         if class_name in self._with_load:
             self._count_users(_this_second())
             self._asked[class_name] += 1
             self._just_left[class_name] = max(0, self._just_left[class_name] - 1)
         self._running[class_name] += 1
-        recorder.evidence.load.classes[class_name].started += 1
 
     @guarded
     def _on_user_end(self, user: Any, life: UserLife, greenlet: Any) -> None:
@@ -162,6 +171,10 @@ class UserCensus:
             count_if_idle(life)
             return
         self._count_users(_this_second())
+        if is_added_by_spike(user):  # if it ends early, the spike counts that as not delivered
+            self._added[class_name] -= 1
+            life.service.leave(InterruptionEnd.EXCUSED, time.monotonic_ns(), is_still_counted=False)
+            return
         self._running[class_name] -= 1
         if isinstance(greenlet.exception, SystemExit | KeyboardInterrupt):  # these end the whole load
             return

@@ -1,0 +1,174 @@
+"""Finds the spikes of a scheduled load: it holds a level, rises, and returns to that level.
+
+Each becomes a `FaultRecord`, so that its recovery is judged and shown like a fault's. It is not among the injected
+faults, and therefore explains no observation and puts no write at risk. Times are seconds from the start of the load.
+"""
+
+import math
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
+from typing import Final, NamedTuple
+
+from swarmproof.core.units import NS_PER_S
+from swarmproof.records.loads.demand import Segment, segments
+from swarmproof.records.loads.profile import LoadGroup
+from swarmproof.records.measurements.latency import OK, LatencyStore
+from swarmproof.records.measurements.load_account import ClassAccount
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET, FaultRecord
+from swarmproof.records.run.load_info import LoadInfo
+
+#: A level must last so long to serve as a before or an after.
+_MIN_LEVEL_S: Final = 3.0
+#: Between these multiples of a level, a load counts as being at that level.
+_LOWEST: Final = 0.5
+_HIGHEST: Final = 1.25
+#: With fewer successes before it, a spike has no baseline to return to.
+_MIN_SUCCESSES: Final = 5
+#: Beyond the numbers of planned and live faults.
+_FIRST_ID: Final = 1_000_001
+
+
+class _Step(NamedTuple):
+    """A period in which no stage ends, with the highest level of each group."""
+
+    begin_s: float
+    end_s: float
+    levels: tuple[float, ...]
+    is_flat: bool
+
+    @property
+    def is_level(self) -> bool:
+        return self.is_flat and any(self.levels) and self.end_s - self.begin_s >= _MIN_LEVEL_S
+
+    def is_back_at(self, earlier: "_Step") -> bool:
+        pairs = zip(earlier.levels, self.levels, strict=True)
+        return self.is_level and all(_LOWEST * before <= now <= _HIGHEST * before for before, now in pairs)
+
+
+def can_have_spikes(load: LoadInfo) -> bool:
+    return bool(load.start_ns and load.end_ns) and (load.has_shape or load.profile.is_scheduled)
+
+
+def with_spikes(
+    faults: Sequence[FaultRecord], load: LoadInfo, latency: LatencyStore, recovery_s: float
+) -> list[FaultRecord]:
+    """Return the faults and the scheduled spikes, by time.
+
+    A spike within `recovery_s` of a fault is left out, since it is the load under which that fault is tested.
+    """
+
+    def over_ns(event: FaultRecord) -> float:
+        return (event.healed_ns or math.inf) + recovery_s * NS_PER_S
+
+    spikes = [
+        spike
+        for spike in (_Levels(load, latency).spikes() if can_have_spikes(load) else ())
+        if not any(fault.requested_ns < over_ns(spike) and spike.requested_ns < over_ns(fault) for fault in faults)
+    ]
+    return sorted([*faults, *spikes], key=lambda event: event.requested_ns)
+
+
+class _Levels:
+    def __init__(self, load: LoadInfo, latency: LatencyStore) -> None:
+        self._load, self._latency, self._start_s = load, latency, (load.start_ns or 0) / NS_PER_S
+        self._groups = [group for group in load.profile.groups if group.rate or not group.iterations]
+        end_s = min(latency.span().end_s - self._start_s, load.run_time_s or math.inf)
+        self._steps = list(_steps([self._segments_of(group) for group in self._groups], end_s))
+        #: By group, the requests that one user-second or arrival stands for.
+        self._weights = [
+            sum(sum(counts) for account in self._accounts(group) for counts in account.requests.values())
+            / (sum(step.levels[place] * (step.end_s - step.begin_s) for step in self._steps) or math.inf)
+            for place, group in enumerate(self._groups)
+        ]
+
+    def spikes(self) -> list[FaultRecord]:
+        steps, found = self._steps, list[tuple[int, int]]()
+        for first, before in enumerate(steps[:-1]):
+            is_within_spike = bool(found) and first < found[-1][1]
+            if is_within_spike or not before.is_level or steps[first + 1].is_back_at(before):
+                continue
+            last = next((place for place in range(first + 1, len(steps)) if steps[place].is_back_at(before)), first)
+            if self._rises(before, steps[first:last]) and self._has_baseline(before):
+                found.append((first, last))
+        # The harm of a later rise that never ends would be blamed on the spike.
+        while found and self._rises(steps[found[-1][0]], steps[found[-1][1] :]):
+            found.pop()
+        return [self._record(number, steps[first:last]) for number, (first, last) in enumerate(found, _FIRST_ID)]
+
+    def _rises(self, before: _Step, later: Sequence[_Step]) -> bool:
+        """A class that was idle before counts only by its share of the requests: one report job is no spike."""
+        return any(
+            self._requests_per_s(step) > _HIGHEST * self._requests_per_s(before)
+            or any(now > _HIGHEST * usual > 0 for usual, now in zip(before.levels, step.levels, strict=True))
+            for step in later
+        )
+
+    def _requests_per_s(self, step: _Step) -> float:
+        return sum(weight * level for weight, level in zip(self._weights, step.levels, strict=True))
+
+    def _has_baseline(self, before: _Step) -> bool:
+        """The first second is left out, because users that only hold a connection log in then."""
+        latency, seconds = self._latency, (int(self._start_s + at_s) for at_s in (before.begin_s + 1, before.end_s))
+        first, stop = seconds
+        names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.PUSH)]
+        is_warm = self._start_s + before.end_s > (self._load.warm_up_end_ns or 0) / NS_PER_S
+        return is_warm and sum(latency.outcomes(name, first, stop)[OK] for name in names) >= _MIN_SUCCESSES
+
+    def _record(self, number: int, steps: Sequence[_Step]) -> FaultRecord:
+        before, rises = steps[0], []
+        for place, group in enumerate(self._groups):
+            if (peak := max(step.levels[place] for step in steps)) > (usual := before.levels[place]):
+                unit = f"{group.rate_counts} a second" if group.rate else "users"
+                rises.append(f"{group.name or 'the schedule'} went from {usual:g} to {peak:g} {unit}")
+        begin_ns, end_ns = (round((self._start_s + at_s) * NS_PER_S) for at_s in (before.end_s, steps[-1].end_s))
+        return FaultRecord(
+            number,
+            SPIKE,
+            SPIKE_TARGET,
+            chosen=SPIKE_TARGET,
+            requested_ns=begin_ns,
+            elapsed_s=round(before.end_s, 3),
+            observed=", ".join(rises),
+            seen_first=", ".join(rises),
+            took_effect=True,
+            effect_ns=begin_ns,
+            healed_ns=end_ns,
+            is_scheduled_load=True,
+        )
+
+    def _accounts(self, group: LoadGroup) -> list[ClassAccount]:
+        recorded = self._latency.evidence.load.classes
+        return [recorded[name] for name in group.classes if name in recorded]
+
+    def _segments_of(self, group: LoadGroup) -> list[Segment]:
+        """A shape's users are known only from the records: the master's if workers came or went, or else theirs."""
+        if group.rate or not self._load.has_shape:
+            return list(segments(group))
+        asked = sum((account.asked for account in self._accounts(group)), Counter[int]())
+        changes = [*(self._load.planned_users or sorted(asked.items())), (math.inf, 0)]
+        return [
+            Segment(second - self._start_s, following - self._start_s, users, users)
+            for (second, users), (following, _) in pairwise(changes)
+        ]
+
+
+def _steps(groups: Sequence[Sequence[Segment]], end_s: float) -> Iterator[_Step]:
+    def levels(period: tuple[float, float]) -> tuple[tuple[float, ...], bool]:
+        bounds = [_bounds(group, *period) for group in groups]
+        return tuple(map(max, bounds)), all(first == last for first, last in bounds)
+
+    times_s = {min(max(at_s, 0.0), end_s) for group in groups for part in group for at_s in (part.begin_s, part.end_s)}
+    for (highest, is_flat), alike in groupby(pairwise(sorted(times_s)), levels):
+        periods = list(alike)
+        yield _Step(periods[0][0], periods[-1][1], highest, is_flat)
+
+
+def _bounds(group: Sequence[Segment], begin_s: float, end_s: float) -> tuple[float, float]:
+    """Return a group's levels at both ends of a period that lies within one of its segments, or outside all."""
+    place = bisect_right(group, begin_s, key=lambda part: part.begin_s) - 1
+    if place < 0 or group[place].end_s <= begin_s:
+        return 0.0, 0.0
+    return group[place].level_at(begin_s), group[place].level_at(end_s)

@@ -1,0 +1,1 @@
+"""Spikes of the load, compared with the log of a server."""
