@@ -53,6 +53,11 @@ target = "server"
 {at}
 restart_after = "2s"
 """
+_OVERLOAD: Final = """
+# Fixed users send less while the server is slow, and a kill empties its queues. To test whether it recovers from an
+# overload, run `swarmproof explore` on this plan with `--kind pause --kind spike`. Or run it at your usual rate:
+#   --rate 20 -u 200 --fault "pause server @40s for 5s" --fault "spike load factor=3 @70s for 5s"
+"""
 _PLAN: Final = """\
 title = {title}
 
@@ -63,7 +68,7 @@ locustfile = {locustfile}
 {host}
 {timing}
 
-{fault}
+{fault}{overload}
 [thresholds]
 {limits}
 """
@@ -137,6 +142,7 @@ def _draft(locustfile: Path, command: str | None, host: str | None, folder: Path
         host=f"host = {toml_text(server.host)}" if server.host else _NO_HOST,
         timing=timing_lines(locustfile, has_fault=bool(command)),
         fault=fault if command else _commented(fault),
+        overload=_OVERLOAD if command else "",
         limits=LIMITS[bool(command)],
     )
     return _Draft(text, "; ".join(filter(None, (server.warning, at.warning))) if command else "")

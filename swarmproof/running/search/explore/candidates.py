@@ -4,21 +4,26 @@ import functools
 import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
+from itertools import takewhile
 from string import Formatter
+from typing import Final
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.recipes import Hold, Recipe
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation, variants_of
+from swarmproof.records.run.faults import SPIKE
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.networks import choose_network, why_isolation_may_break
 from swarmproof.running.plan.schema import Plan
+from swarmproof.running.search.explore.fixed_rate import SPIKE_FACTOR
 from swarmproof.running.search.explore.recipes import ranked_recipes
 from swarmproof.targets.fuse import disk
 from swarmproof.targets.stores.systems import DATA, HTTP, LEADER, kinds_with
 from swarmproof.targets.tables import TargetTable
 
+AT_FIXED_RATE: Final = ", at a fixed rate"
 _why_no_disks = functools.cache(disk.why_unavailable)
 
 
@@ -34,6 +39,8 @@ class Candidate:
     size: int = 1
     #: Why it is not tried.
     excluded: str = ""
+    #: Whether it runs at a fixed rate, to start an overload that might outlast it.
+    is_trigger: bool = False
 
     @property
     def replaces_leader(self) -> bool:
@@ -57,6 +64,26 @@ def candidates_of(plan: Plan, parents: Set[str], *, all_faults: bool) -> list[Ca
                     why = f"{recipe.optional}; --all-faults includes it" if is_optional else candidate.excluded
                     found.append(replace(candidate, excluded=why))
     return found
+
+
+def with_triggers(candidates: Sequence[Candidate], *, has_rate: bool = False, excluded: str = "") -> list[Candidate]:
+    """Add a pause of each service and a spike, both at a fixed rate, after the first kills and pauses of leaders.
+
+    If the plan `has_rate`, its ordinary pauses are those triggers.
+    """
+    pauses: dict[str, Candidate] = {}
+    for candidate in candidates:
+        if candidate.spec.kind == "pause" and not candidate.excluded:
+            pauses.setdefault(candidate.service, candidate)
+    spec = parse_fault(f"{SPIKE} factor={SPIKE_FACTOR} @0s for 1s")
+    added = [Candidate(spec.target, spec.what, spec, Hold.FAILOVER)]
+    if has_rate:
+        candidates = [replace(candidate, is_trigger=candidate in pauses.values()) for candidate in candidates]
+    else:
+        added = [replace(trigger, label=trigger.label + AT_FIXED_RATE) for trigger in (*pauses.values(), *added)]
+    first = list(takewhile(lambda one: one.spec.kind == "kill" or one.label == "pause leader", candidates))
+    added = [replace(trigger, is_trigger=True, excluded=excluded) for trigger in added]
+    return [*first, *added, *candidates[len(first) :]]
 
 
 def _recipes_for(tables: Sequence[TargetTable]) -> list[tuple[str, Recipe, str]]:

@@ -8,7 +8,7 @@ from enum import Enum
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID
-from swarmproof.running.search.explore.candidates import Candidate
+from swarmproof.running.search.explore.candidates import AT_FIXED_RATE, Candidate
 from swarmproof.running.search.explore.recipes import OVERLAPS, SEQUENCES
 from swarmproof.running.search.trial import Trial, worst_of
 
@@ -30,6 +30,10 @@ class Experiment:
     trials: list[Trial] = field(default_factory=list)
     #: The numbers of the runs that ended too early for a verdict, as a longer one has shown.
     repeated: set[int] = field(default_factory=set)
+    #: Whether its runs replace the plan's users with fixed rates.
+    has_fixed_rate: bool = False
+    #: For a trigger, its duration in each run, by the run's number.
+    durations_s: dict[int, float] = field(default_factory=dict)
 
     @property
     def service(self) -> str:
@@ -37,6 +41,8 @@ class Experiment:
 
     @property
     def label(self) -> str:
+        if self.has_fixed_rate and not self.faults:
+            return f"none{AT_FIXED_RATE}"
         return f", {self.order.value} ".join(fault.label for fault in self.faults)
 
     @property

@@ -3,15 +3,26 @@
 import math
 import random
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.search.explore.candidates import Candidate, candidates_of, services_of, why_impossible
+from swarmproof.running.search.explore.candidates import (
+    AT_FIXED_RATE,
+    Candidate,
+    candidates_of,
+    services_of,
+    why_impossible,
+    with_triggers,
+)
 from swarmproof.running.search.explore.experiments import Experiment, combinations_of, further_rounds
+from swarmproof.running.search.explore.fixed_rate import FixedRates, fixed_rates, why_not_own
 from swarmproof.running.search.explore.timing import LEAD_S, FaultTiming
 from swarmproof.running.search.series import Series
 from swarmproof.running.search.trial import Trial
@@ -51,7 +62,7 @@ def check_scope(base: BasePlan, scope: Scope) -> None:
         for kind in scope.kinds:
             CATALOGUE.get(kind)  # a broken plugin raises its error
         nodes = {node for table in base.plan.target for node in table.names_among(base.plan.target)}
-        found = _in_scope(candidates_of(base.plan, nodes, all_faults=scope.all_faults), scope)
+        found = _in_scope(with_triggers(candidates_of(base.plan, nodes, all_faults=scope.all_faults)), scope)
         usable = {one.spec.kind for one in found if not one.excluded}
         for kind in (kind for kind in scope.kinds if kind not in usable):
             why = next((one.excluded for one in found if one.spec.kind == kind), "it applies to none of these services")
@@ -72,6 +83,9 @@ class Explorer:
         self._rng = random.Random(f"{self._base.plan.seed}/explore")
         self._timing = FaultTiming(self._base.ramp_up_s)
         self.baseline = Experiment(())
+        #: Shows that the fixed rates do no harm without a fault. It runs before the first trigger.
+        self.control = Experiment((), has_fixed_rate=True)
+        self._rates = FixedRates()
         self._plan_experiments(set())
 
     @property
@@ -92,7 +106,11 @@ class Explorer:
             if not self.is_baseline_sound:
                 return
             for experiment in self.singles:
-                self._try(experiment)
+                if experiment.has_fixed_rate and not self.control.trials:
+                    self._run_control()
+                if not self.lacks_control(experiment):
+                    self._try(experiment)
+                    self._shorten(experiment)
             for experiment in self.combinations:
                 if not self.is_explained(experiment):
                     self._try(experiment)
@@ -100,20 +118,42 @@ class Explorer:
         except _Done:
             return
 
+    @property
+    def shortest_trigger(self) -> tuple[float, Trial] | None:
+        """The duration and the run of the shortest trigger that caused a violation."""
+        failed = [
+            (experiment.durations_s[trial.number], trial)
+            for experiment in self.singles
+            for trial in experiment.trials
+            if trial.number in experiment.durations_s and trial.exit_code == EXIT_INVALID
+        ]
+        return min(failed, key=lambda pair: pair[0], default=None)
+
+    def lacks_control(self, experiment: Experiment) -> bool:
+        """Whether it needs the fixed rates, and those did not pass without a fault."""
+        last = self.control.trials[-1:] if experiment.has_fixed_rate else ()
+        return any(trial.exit_code not in (EXIT_VALID, EXIT_THRESHOLD) for trial in last)
+
     def is_explained(self, combination: Experiment) -> bool:
         """Whether one of its faults is invalid alone, so that the run would show nothing new."""
         return any(one.is_invalid and one.faults[0] in combination.faults for one in self.singles)
 
-    def _plan_experiments(self, parents: set[str]) -> None:
+    def _plan_experiments(self, parents: set[str], *, has_rate: bool = False, why_no_triggers: str = "") -> None:
         plan = self._base.plan
         found = candidates_of(plan, parents, all_faults=self._scope.all_faults)
+        ordinary = {(one.service, one.label) for one in found}
+        found = with_triggers(found, has_rate=has_rate, excluded=why_no_triggers)
         chosen = _in_scope(found, self._scope)
         self.unselected = [one for one in found if one not in chosen]
         self.excluded = [one for one in chosen if one.excluded]
-        self.singles = [Experiment((one,)) for one in chosen if not one.excluded]
+        self.singles = [
+            Experiment((one,), has_fixed_rate=one.is_trigger and not has_rate) for one in chosen if not one.excluded
+        ]
         self.combinations = [
             experiment
-            for experiment in combinations_of([one.faults[0] for one in self.singles])
+            for experiment in combinations_of(
+                [one.faults[0] for one in self.singles if (one.service, one.label) in ordinary]
+            )
             if not why_impossible(plan, [fault.spec for fault in experiment.faults])
         ]
 
@@ -127,7 +167,33 @@ class Explorer:
                 self.baseline.repeated.add(trial.number)
         result = self.baseline.trials[-1].result
         if result is not None and self.is_baseline_sound:
-            self._plan_experiments({name for name, used in result.services.items() if used.peak_processes > 1})
+            info, latency = self.baseline.trials[-1].read_info(), _latency_of(self.baseline.trials[-1])
+            self._rates = fixed_rates(self._base, info, latency)
+            has_rate = not self._rates.classes and any(not group.iterations for group in info.load.rate_groups)
+            why_not = "" if self._rates.classes or has_rate else "no user class of this load can be given a rate"
+            self._plan_experiments(
+                {name for name, used in result.services.items() if used.peak_processes > 1},
+                has_rate=has_rate,
+                why_no_triggers=why_not or why_not_own(self._base, info, latency),
+            )
+
+    def _run_control(self) -> None:
+        run_time_s = math.ceil(self._base.ramp_up_s + BASELINE_S) * (3 if self.baseline.repeated else 1)
+        trial = self._run(self.control, [], run_time_s)
+        if (rates := self._rates.in_whole_sequences(_latency_of(trial))) != self._rates:
+            self._rates = rates
+            self._run(self.control, [], run_time_s)
+            self.control.repeated.add(trial.number)
+
+    def _shorten(self, experiment: Experiment) -> None:
+        """Bisect the duration of a trigger that failed, in whole seconds, below the shortest that is known."""
+        survived_s = 0
+        while experiment.durations_s and experiment.is_invalid and (shortest := self.shortest_trigger):
+            if (duration_s := (survived_s + math.ceil(shortest[0])) // 2) <= survived_s:
+                return
+            specs = [replace(spec, heal_after_s=duration_s) for spec in self._timing.faults(experiment)]
+            if self._run(experiment, specs).exit_code != EXIT_INVALID:
+                survived_s = duration_s
 
     def _try_other_timings(self) -> None:
         tried = [one for one in (*self.singles, *self.combinations) if one.trials]
@@ -135,6 +201,7 @@ class Explorer:
             low, high = math.log(min(SCALES)), math.log(max(SCALES))
             scale = SCALES[number - 1] if number <= len(SCALES) else math.exp(self._rng.uniform(low, high))
             self._attempt(experiment, scale, self._rng.uniform(0, MAX_DELAY_S))
+            self._shorten(experiment)
 
     def _try(self, experiment: Experiment) -> None:
         """With the usual timing, and again for as long as the fault was too short to cause a failover."""
@@ -158,10 +225,13 @@ class Explorer:
             raise _Done
         label = _label(experiment, specs)
         seed = self._base.plan.seed + len(series.trials)
-        values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s)
+        load = self._rates.load_of(self._base) if experiment.has_fixed_rate else {}
+        values = self._base.variant(f"{self._base.name}: {label}", specs, run_time_s, **load)
         trial = series.run(label, values, seed, may_not_start=bool(specs), faults=specs)
         series.say_verdict(trial)
         experiment.trials.append(trial)
+        if len(specs) == 1 and experiment.faults[0].is_trigger:
+            experiment.durations_s[trial.number] = specs[0].duration_s
         return trial
 
     def _remaining_s(self) -> float:
@@ -170,6 +240,14 @@ class Explorer:
         return ((self._scope.max_runs or 0) - len(trials)) * each_s
 
 
+def _latency_of(trial: Trial) -> LatencyStore:
+    """It is empty if the run has been removed."""
+    try:
+        return LatencyLoader().load(RunDirectory(trial.directory))
+    except (OSError, RunDirectoryError):
+        return LatencyStore()
+
+
 def _label(experiment: Experiment, specs: Sequence[FaultSpec]) -> str:
     parts = [spec.what + (f" for {spec.heal_after_s:g} s" if spec.heal_after_s else "") for spec in specs]
-    return f", {experiment.order.value} ".join(parts) or "no fault"
+    return (f", {experiment.order.value} ".join(parts) or "no fault") + AT_FIXED_RATE * experiment.has_fixed_rate

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmproof.core.exit_codes import EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.records.run_directory import PLAN_TOML
 from swarmproof.report.numbers import some
 from swarmproof.report.result import headline_of
 from swarmproof.running.search.explore.experiments import Experiment
@@ -30,9 +31,9 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
     tried = [one for one in (*explorer.singles, *explorer.combinations) if one.trials]
     services = list(dict.fromkeys(one.service for one in tried))
     tried.sort(key=lambda one: (len(one.faults), services.index(one.service)))
-    shown = [one for one in (explorer.baseline, *tried) if one.trials]
+    shown = [one for one in (explorer.baseline, explorer.control, *tried) if one.trials]
     code = worst_code([one.worst for one in shown])
-    if not tried and explorer.is_baseline_sound:
+    if not tried and explorer.is_baseline_sound and not explorer.control.is_invalid:
         code = EXIT_UNKNOWN
     untried = list(_untried(explorer, series))
     repeated = {number for one in shown for number in one.repeated}
@@ -41,7 +42,7 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
         headline_of(code)[0],
         _lead(explorer, tried),
         code,
-        facts=list(_facts(series, shown, len(untried))),
+        facts=[*_facts(series, shown, len(untried)), *_trigger_facts(explorer)],
         columns=("service", "fault", "verdict", "runs", *COST_COLUMNS),
         rows=list(map(_row, shown)),
         lists=[
@@ -50,7 +51,7 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
             ),
             ("Not tried", _grouped(untried)),
         ],
-        data={"rows": list(map(_row_json, shown)), "not_tried": untried},
+        data={"rows": list(map(_row_json, shown)), "not_tried": untried, "shortest_trigger": _trigger_json(explorer)},
         fills_budget=True,
     ).qualified_by(series.trials)
 
@@ -60,6 +61,8 @@ def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
         return "no run finished"
     if not explorer.is_baseline_sound:
         return f"the run without faults did not pass, so no fault was tried: {explorer.baseline.worst.reason}"
+    if explorer.lacks_control(explorer.control) and not any(one.is_invalid for one in tried):
+        return f"the run at a fixed rate did not pass, even without a fault: {explorer.control.worst.reason}"
     if not tried:
         return "no fault was tried"
     invalid = [one for one in tried if one.is_invalid]
@@ -92,6 +95,21 @@ def _facts(series: Series, shown: list[Experiment], untried: int) -> Iterator[tu
         yield "found", f"{kind}, in {some(len(runs), 'run')}{advice}"
 
 
+def _trigger_facts(explorer: Explorer) -> Iterator[tuple[str, str]]:
+    if found := explorer.shortest_trigger:
+        trial = found[1]
+        command = f"\nswarmproof run {shown_path(trial.directory / PLAN_TOML)}" if trial.link else ""
+        yield "trigger", f"the shortest that was tried and not survived: {trial.label}{command}"
+
+
+def _trigger_json(explorer: Explorer) -> dict[str, Any] | None:
+    if not (found := explorer.shortest_trigger):
+        return None
+    duration_s, trial = found
+    plan_file = str(trial.directory / PLAN_TOML) if trial.link else None
+    return {"label": trial.label, "duration_s": duration_s, "run": trial.number, "plan_file": plan_file}
+
+
 def _row(experiment: Experiment) -> Row:
     worst, total = experiment.worst, len(experiment.trials)
     same = sum(trial.exit_code == worst.exit_code for trial in experiment.trials)
@@ -116,6 +134,8 @@ def _untried(explorer: Explorer, series: Series) -> Iterator[dict[str, str]]:
     for experiment in (*explorer.singles, *explorer.combinations):
         if not experiment.trials:
             why = "one of its faults causes a violation alone" if explorer.is_explained(experiment) else stop
+            if explorer.lacks_control(experiment):
+                why = "the fixed rate did not pass without a fault"
             yield {"service": experiment.service, "fault": experiment.label, "reason": why}
     for one in explorer.excluded:
         yield {"service": one.service, "fault": one.label, "reason": one.excluded}
