@@ -13,6 +13,7 @@ from random import Random
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
+from tests.ground_truth.clauses.dropping import Children
 from tests.ground_truth.clauses.instrumenting import Clause, Rules
 from tests.ground_truth.clauses.trial import Memory, Trial
 
@@ -37,6 +38,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--tests", type=int, default=1024, help="the most tests to try for one clause")
     parser.add_argument("--search", type=int, default=0, help="then try so many scenarios, and pin those that notice")
     parser.add_argument("--minutes", type=float, default=math.inf, help="stop after this time; a repetition resumes")
+    parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--fresh", action="store_true", help="remember only which test noticed each clause")
     parser.add_argument("--noticed", action="store_true", help="also list the noticed clauses, each with its test")
     return parser.parse_args()
@@ -61,13 +63,11 @@ def report(clauses: list[Clause], trial: Trial, scenarios: Counter[str]) -> None
             tried = f"{len(trial.missed(clause.id) & set(tests))} of {len(tests)} tests" if tests else "never decisive"
             print(f"  {describe(clause)} [{tried}{f', {scenarios[clause.id]} scenarios' if scenarios else ''}]")
     print(f"{len(trial.unnoticed)} of {len(clauses)} clauses went unnoticed.")
-    if not trial.is_complete:
-        print("The time ran out. Repeat the command to continue.")
 
 
 def main() -> int:
     options, root = parse_options(), Path.cwd()
-    until_s = time.monotonic() + 60 * options.minutes
+    children = Children(options.jobs, time.monotonic() + 60 * options.minutes)
     paths = sorted(map(str, Path("swarmproof").rglob("*.py")))
     rules = Rules(root, [root / path for path in paths if RULES.search(path) and not OTHERS.search(path)])
     sys.meta_path.insert(0, rules)
@@ -80,7 +80,7 @@ def main() -> int:
     memory = Memory.load(MEMORY)
     if options.fresh:
         memory = Memory(noticed={clause: (test, 0) for clause, (test, _) in memory.noticed.items()})
-    trial, scenarios = Trial(rules, clauses, memory, options.tests, until_s), Counter()
+    trial, scenarios = Trial(rules, clauses, memory, options.tests, children), Counter()
     brief = {"max_examples": 15, "phases": [Phase.explicit, Phase.generate], "suppress_health_check": list(HealthCheck)}
     settings.register_profile("clauses", deadline=None, derandomize=True, **brief)
     try:
@@ -92,13 +92,15 @@ def main() -> int:
             from tests.ground_truth.clauses.search import search
             from tests.ground_truth.simulator.generation import TUNING_SEEDS
 
-            scenarios = search(rules, trial.unnoticed, memory, TUNING_SEEDS[options.seed :][: options.search], until_s)
+            scenarios = search(rules, trial.unnoticed, memory, TUNING_SEEDS[options.seed :][: options.search], children)
     finally:
         memory.save(MEMORY)
     for clause in clauses:
         if options.noticed and clause.id not in trial.unnoticed:
             print(f"{clause.path}:{describe(clause)} is noticed by {memory.noticed[clause.id][0]}")
     report(clauses, trial, scenarios)
+    if not children.is_complete:
+        print("The trial is incomplete. Repeat the command to continue.")
     return int(len(trial.unnoticed) >= MAX_UNNOTICED * len(clauses))
 
 

@@ -7,11 +7,13 @@ the check alone counts as noticed. Two that cancel each other can be missed, so 
 import os
 import pickle
 import resource
+import select
 import signal
+import time
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from random import Random
-from typing import Any
+from typing import Any, NoReturn
 
 from tests.ground_truth.clauses.instrumenting import Rules
 
@@ -58,20 +60,45 @@ def needed(rules: Rules, check: Callable[[], bool], misses: Mapping[str, int], r
     return found if found and passes(rules, check, []) else []
 
 
-def in_child(function: Callable[..., Any], *arguments: Any) -> Any:
-    """Return the result of a call in a forked process, so that it leaves no state behind; None if that died."""
-    reading, writing = os.pipe()
-    if not (child := os.fork()):
-        try:
-            resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
-            with open(writing, "wb") as pipe:
-                pickle.dump(function(*arguments), pipe)
-        except Exception:
-            traceback.print_exc()
-        finally:
-            os._exit(0)
-    os.close(writing)
-    with open(reading, "rb") as pipe:
-        data = pipe.read()
-    os.waitpid(child, 0)
-    return pickle.loads(data) if data else None  # noqa: S301 - we wrote it
+class Children:
+    """Makes calls in forked processes, so that they leave no state behind. None starts after `until_s`."""
+
+    def __init__(self, jobs: int, until_s: float) -> None:
+        self._jobs, self._until_s = jobs, until_s
+        #: False if a call was left out, or its process died.
+        self.is_complete = True
+
+    def map(self, function: Callable[[Any], Any], arguments: Iterable[Any]) -> Iterator[Any]:
+        """Yield the results as they come. Later children see what the caller has done with them."""
+        running: dict[int, int] = {}
+        for argument in arguments:
+            if len(running) >= self._jobs:
+                yield from self._collect(running)
+            if time.monotonic() > self._until_s:
+                self.is_complete = False
+                break
+            reading, writing = os.pipe()
+            running[reading] = os.fork() or _answer(function, argument, writing)
+            os.close(writing)
+        while running:
+            yield from self._collect(running)
+
+    def _collect(self, running: dict[int, int]) -> Iterator[Any]:
+        for reading in select.select(running, (), ())[0]:
+            with open(reading, "rb") as pipe:
+                data = pipe.read()
+            os.waitpid(running.pop(reading), 0)
+            self.is_complete &= bool(data)
+            if data:
+                yield pickle.loads(data)  # noqa: S301 - our child wrote it
+
+
+def _answer(function: Callable[[Any], Any], argument: Any, writing: int) -> NoReturn:
+    try:
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
+        with open(writing, "wb") as pipe:
+            pickle.dump(function(argument), pipe)
+    except Exception:
+        traceback.print_exc()
+    finally:
+        os._exit(0)

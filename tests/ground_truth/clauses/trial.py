@@ -14,7 +14,7 @@ from random import Random
 import pytest
 from _pytest.runner import runtestprotocol
 
-from tests.ground_truth.clauses.dropping import MAX_CPU_S, in_child, needed, passes
+from tests.ground_truth.clauses.dropping import MAX_CPU_S, Children, needed, passes
 from tests.ground_truth.clauses.instrumenting import Clause, Rules
 
 #: A fork costs as much as a test, so a child takes several.
@@ -51,12 +51,11 @@ def checksum(path: Path | str) -> int:
 class Trial:
     """A plugin that replaces pytest's loop over the tests."""
 
-    def __init__(self, rules: Rules, clauses: list[Clause], memory: Memory, max_tests: int, until_s: float) -> None:
-        self._rules, self._memory, self._max_tests, self._until_s = rules, memory, max_tests, until_s
+    def __init__(self, rules: Rules, clauses: list[Clause], memory: Memory, max_tests: int, children: Children) -> None:
+        self._rules, self._memory, self._max_tests, self._children = rules, memory, max_tests, children
         self.unnoticed = {clause.id: clause for clause in clauses}
         #: By clause, the tests that could notice it, in the order in which they are tried.
         self.candidates: dict[str, list[str]] = defaultdict(list)
-        self.is_complete = True
         self._items: dict[str, pytest.Item] = {}
 
     def missed(self, clause: str) -> set[str]:
@@ -66,6 +65,7 @@ class Trial:
         if session.testsfailed:
             raise session.Interrupted("some tests could not be collected")
         self._items = {item.nodeid: item for item in session.items}
+        session.config._tmp_path_factory.getbasetemp()  # or each child would create one, and remove older ones
         sys.addaudithook(_skip_real_runs)
         self._profile()
         self._repeat_known()
@@ -79,10 +79,6 @@ class Trial:
             self._run(plan)
         return True
 
-    def _has_time(self) -> bool:
-        self.is_complete = time.monotonic() < self._until_s
-        return self.is_complete
-
     def _stamp(self, test: str) -> int:
         return sum(map(checksum, self._rules.trees)) + checksum(self._items[test].path)
 
@@ -90,12 +86,10 @@ class Trial:
         memory = self._memory
         memory.profiled = memory.profiled or {clause.id for clause in self._rules.clauses}
         new = (item for test, item in self._items.items() if memory.profiles.get(test, [0])[0] != checksum(item.path))
-        for path, items in itertools.groupby(new, lambda item: item.path):
-            if not self._has_time():
-                return
-            measured = in_child(self._measure, list(items)) or {}
+        files = (list(items) for _, items in itertools.groupby(new, lambda item: item.path))
+        for measured in self._children.map(self._measure, files):
             for test, (cpu_s, decisive) in measured.items():
-                memory.profiles[test] = checksum(path), cpu_s, set(map(sys.intern, decisive))
+                memory.profiles[test] = checksum(self._items[test].path), cpu_s, set(map(sys.intern, decisive))
             for missed in memory.missed.values():
                 missed.difference_update(measured)
 
@@ -140,11 +134,9 @@ class Trial:
     def _run(self, plan: dict[str, list[str]]) -> None:
         """Run each test without each of its clauses."""
         tests = sorted(plan, key=self._cpu_s)
-        for first in range(0, len(tests), TESTS_IN_A_CHILD):
-            if not self._has_time():
-                return
-            part = {test: plan[test] for test in tests[first : first + TESTS_IN_A_CHILD]}
-            for test, found in (in_child(self._try, part) or {}).items():
+        parts = (tests[first : first + TESTS_IN_A_CHILD] for first in range(0, len(tests), TESTS_IN_A_CHILD))
+        for results in self._children.map(self._try, ({test: plan[test] for test in part} for part in parts)):
+            for test, found in results.items():
                 self._note(test, plan[test], found)
 
     def _try(self, plan: dict[str, list[str]]) -> dict[str, list[str]]:
@@ -156,7 +148,7 @@ class Trial:
         return found
 
     def _note(self, test: str, tried: list[str], found: list[str]) -> None:
-        for clause in found:
+        for clause in self.unnoticed.keys() & found:
             self._memory.noticed[clause] = test, self._stamp(test)
             self.missed(clause).clear()
             del self.unnoticed[clause]
