@@ -21,7 +21,8 @@ def add_delta(counts: RecordedCounts, delta: Delta) -> None:
 
 def counts_of_store(store: LatencyStore) -> RecordedCounts:
     counts = RecordedCounts(refused=store.refused.count() + store.listeners.refused.count())
-    _add_requests(counts, (store.outcomes(), store.listeners.outcomes()))
+    # By name, because a store's total leaves out the connection attempts.
+    _add_requests(counts, (part.outcomes(name) for part in (store, store.listeners) for name in part.operations()))
     for account in store.evidence.load.classes.values():
         _add_tasks(counts, account.task_ends.values())
     _add_exceptions(counts, store.evidence.raised)
