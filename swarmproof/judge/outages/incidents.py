@@ -30,7 +30,13 @@ from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.silence import Demand, Gap
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, BUSY, FAMILY, RARE_NAMES, Requests
-from swarmproof.judge.outages.symptoms import HANG_FACTOR, failing_unexpectedly, hanging_unexpectedly, held_together
+from swarmproof.judge.outages.symptoms import (
+    HANG_FACTOR,
+    failing_unexpectedly,
+    hanging_unexpectedly,
+    held_together,
+    is_hang,
+)
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import OK, RESPONSE, LatencyStore
 from swarmproof.records.steps import tracked
@@ -52,7 +58,7 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     demand = Demand(requests)
     found: list[Incident] = []
     pooled: list[Incident] = []
-    gaps: list[tuple[str, Gap]] = []
+    gaps: list[tuple[str, Gap, Incident | None]] = []
     whole = requests.timeline(pools[ALL_NAMES], faults_s=faults_s) if ALL_NAMES in pools else None
     for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
         line = whole if whole and name == ALL_NAMES else requests.timeline(members, faults_s=faults_s)
@@ -65,7 +71,7 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
             outages = (_not_before(outage, starts_s) for outage in outages)
             (pooled if name in pools else found).extend(outages)
             if name in subjects and not latency.evidence.is_connection_attempt(name):
-                gaps += [(name, gap) for gap in demand.gaps(line, members)]
+                gaps += [(name, gap, _hang_during(name, line, gap)) for gap in demand.gaps(line, members)]
         # Of many rare names, some end with a failure.
         if name in pools or len(subjects) <= FAMILY or sum(line.outcomes()) >= BUSY:
             found += _given_up(name, line, demand)
@@ -85,13 +91,27 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
         if not _merge_into(found, outage):
             for confirmed in _confirmed(latency, outage, set(pools[outage.name]) - explained):
                 (suspicions if confirmed.is_suspicion else found).append(confirmed)
-    # Users that fail or wait at one step do not send the next.
-    gaps = [(name, gap) for name, gap in interruptible(gaps) if not any(_accounts_for(outage, gap) for outage in found)]
-    found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)]
-    for name, gap in interruptible(gaps):
-        found += filter(None, [demand.silence(name, subjects[name], gap, faults_s)])
+    silences = []
+    # Users that fail or wait at one step do not send the next, so the hangs come first.
+    for name, gap, hang in interruptible(sorted(gaps, key=lambda entry: entry[2] is None)):
+        is_explained = any(_accounts_for(outage, gap) for outage in found)
+        if is_explained or not (silence := demand.silence(name, subjects[name], gap, faults_s)):
+            continue
+        if hang:
+            found.append(hang)
+        else:
+            silences.append(silence)
+    found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)] + silences
     found = [_beside_shortage(incident, latency) for incident in found]
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
+
+
+def _hang_during(name: str, line: Availability, gap: Gap) -> Incident | None:
+    """Return the hang that fills a gap: a name is not silent while its requests wait for their replies."""
+    if name in line.latency.evidence.intervals:  # nobody has asked for a push
+        return None
+    waits = [wait[:2] for wait in line.waits_in(gap.after, gap.before) if is_hang(line, wait)]
+    return next((hang for hang in outages_around(name, line, waits) if _accounts_for(hang, gap)), None)
 
 
 def _beside_shortage(incident: Incident, latency: LatencyStore) -> Incident:

@@ -5,10 +5,13 @@ import sys
 from collections import Counter
 from collections.abc import Sequence
 from enum import Enum
+from itertools import accumulate
+from statistics import median
 from typing import NamedTuple
 
 from swarmproof.core.message import LOWER_LOAD, Message
 from swarmproof.judge.outages.periods import Period
+from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
@@ -26,7 +29,7 @@ class Omission(Enum):
     CALLS = Message(
         "the circuit breaker kept the users from trying again", "lower --breaker-reset, or run without --breaker"
     )
-    PACE = Message("the load exceeded the server's rate limit or capacity, as it had before", LOWER_LOAD)
+    PACE = Message("the load exceeded the server's rate limit or capacity", LOWER_LOAD)
     READ = Message(
         "the generator stalled, and may have missed the reply to the request before it", REPEAT_WITHOUT_STALLS
     )
@@ -93,14 +96,34 @@ def _open_breaker(
 def earlier_overload(
     latency: LatencyStore, names: Sequence[str], begin_s: float, late: tuple[float, int]
 ) -> ScriptCause | None:
-    """Return the load as the cause if the server refused it before a fault, and in most of the `late` failures.
+    """Return the load as the cause if most `late` failures are refusals at a limit that it may exceed anyway.
 
-    A server that calls itself busy only since the fault has not recovered.
+    A server that admitted more before the first fault, at `begin_s`, has not recovered.
     """
-    (since_s, stop), overloads = late, latency.evidence.overloads
-    if since_s >= stop or not any(at_s < int(begin_s) for seconds in overloads.values() for at_s in seconds):
+    since_s, stop = late
+    if since_s >= stop or not is_overloaded(latency, names, int(since_s), stop):
         return None
-    return ScriptCause(Omission.PACE, begin_s) if is_overloaded(latency, names, int(since_s), stop) else None
+    return None if _has_lower_limit(latency, int(begin_s), late) else ScriptCause(Omission.PACE, begin_s)
+
+
+def _has_lower_limit(latency: LatencyStore, fault_s: int, late: tuple[float, int]) -> bool:
+    """Whether the limit that the `late` refusals show would have refused requests that succeeded before the fault.
+
+    A limit allows a rate, and a burst beyond it. A short baseline fits into the burst, and a light one into the rate.
+    """
+    limited = list(latency.evidence.overloads)
+    refusals = latency.evidence.overloads_of(limited)
+    if min(refusals) < fault_s:
+        return False
+    admitted = Timeline(latency, limited)
+    refusing = [at_s for at_s in refusals if int(late[0]) <= at_s < late[1]]
+    per_s = median(admitted.at(at_s).ok for at_s in refusing)
+
+    def largest_burst(first: int, stop: int) -> float:
+        excess = (admitted.at(at_s).ok - per_s for at_s in range(first, stop))
+        return max(accumulate(excess, lambda burst, more: max(burst + more, 0), initial=0.0))
+
+    return largest_burst(int(admitted.begin_s), fault_s) > largest_burst(fault_s, max(refusing))
 
 
 def is_overloaded(latency: LatencyStore, names: Sequence[str], start_s: int = 0, stop: int = sys.maxsize) -> bool:

@@ -326,7 +326,7 @@ def test_a_gap_in_busy_pushes_meets_only_a_limit_that_is_longer(limit, is_met):
 @pytest.mark.parametrize("age_s", [60, 1.8e9])
 @pytest.mark.parametrize(
     ("faults", "hang_until_s", "verdict"),
-    [((), 0, UNKNOWN), ((), 9, UNKNOWN), (((5, 8),), 0, UNKNOWN), (((5, 8),), 9, MISSED)],
+    [((), 0, UNKNOWN), ((), 9, MISSED), (((5, 8),), 0, UNKNOWN), (((5, 8),), 9, MISSED)],
 )
 def test_a_reported_time_from_before_the_load_is_no_outage_and_meets_no_limit(age_s, faults, hang_until_s, verdict):
     load = Session(faults=faults).send(CALL, 10, takes=lambda at_s: max(hang_until_s - at_s, 0) * (at_s > 5) + 0.005)

@@ -3,5 +3,6 @@
 background  which interruptions of a route are ordinary
 fates       whether a fault caused an interruption, and what became of its users
 lost_pushes the listeners whose pushes ceased, with or without a fault
+progress    the redirects that only lead to a next step
 totals      the users of each fault, and the bounds that they set on its recovery time
 """

@@ -6,6 +6,7 @@ after it. So only users that kept failing or waiting set bounds on the recovery 
 
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from swarmproof.core.yielding import interruptible
@@ -55,7 +56,7 @@ class FaultWindow:
         healed_s = impact.healed_s if impact.healed_s < requests.end_s else impact.injected_s + HANGS_S
         #: Until then, any user may have met the fault or its outage.
         self.over_s = min(max([healed_s, *ends_s]), impact.deadline_s)
-        self._down = set(impact.unrecovered)
+        self._healed_s, self._down = healed_s, set(impact.unrecovered)
 
     def takes_over(self, row: Interruption) -> bool:
         """Whether it began with an ordinary failure just before this fault, and went on after it."""
@@ -234,11 +235,23 @@ class FaultWindow:
         if row.kind is InterruptionKind.SILENCE:  # regular pushes have rows of their own
             evidence = self._requests.latency.evidence
             has_listened = evidence.role_of(row.name) is Role.PUSH or row.name in evidence.streams.by_name
-            return row.activity is Activity.IDLE or not (has_listened or background.was_pending)
+            if row.activity is Activity.IDLE:
+                return has_listened or not self._has_finished(row)  # the last push may have been a greeting
+            return not (has_listened or background.was_pending)
         if row.kind is InterruptionKind.PUSH and row.has_relapsed:
             # It consists of several gaps, each of which may be ordinary for other users.
             return not background.is_ordinary_pause(STALL_FACTOR * max(HANGS_S, STALL_FACTOR * row.usual_s))
         return row.was_regular or (background.had_worked and not background.was_pending)
+
+    def _has_finished(self, row: Interruption) -> bool:
+        """Whether idle users got a reply after the heal, and then had nothing more to do."""
+        return row.first_s > self._healed_s and row.class_name not in self._classes_giving_up
+
+    @cached_property
+    def _classes_giving_up(self) -> set[str]:
+        """Those whose users became idle with a route still failing. Their last reply may have been a login page."""
+        idle = (row for row in self._requests.interruptions if row.activity is Activity.IDLE)
+        return {row.class_name for row in idle if row.failures and row.last_s > self._healed_s}
 
     def _has_ended(self, row: Interruption) -> bool:
         return row.ending is InterruptionEnd.SERVED and row.end_s <= self._requests.cutoff_s

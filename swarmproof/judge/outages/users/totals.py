@@ -13,6 +13,7 @@ from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background
 from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
+from swarmproof.judge.outages.users.progress import ordinary_steps
 from swarmproof.records.service.interruptions import Interruption, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
@@ -31,6 +32,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     if not (classes := set(filter(load.is_attributed, load.classes))):
         return
     running = sum((load.classes[name].running for name in classes), Counter[int]())
+    unserved = sum((load.classes[name].unserved & load.classes[name].running for name in classes), Counter[int]())
     windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
     names: dict[str, list[str]] = defaultdict(list)
     for name in requests.latency.operations():
@@ -40,13 +42,16 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         if row.class_name in classes:
             groups[_group_of(row)].append(row)
     fates: dict[FaultWindow, list[Fate]] = defaultdict(list)
-    for (_, _, route, _), rows in groups.items():
+    steps = set(ordinary_steps(requests, impacts))
+    for (class_name, _, route, destination), rows in groups.items():
+        if (class_name, route, destination) in steps:
+            continue
         background = Background(rows, names[route] or sorted({row.name for row in rows}), requests, impacts)
         for window, within in _by_window(rows, windows).items():
             fates[window] += window.fates(within, background)
     pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
     for window in windows:
-        window.impact.users = _count(window, [*fates[window], *window.last_attempts(pending, fates[window])])
+        window.impact.users = _count(window, [*fates[window], *window.last_attempts(pending, fates[window])], unserved)
         window.impact.unserved = list(_unserved(window.impact, fates[window]))
         window.impact.waiting = list(_waiting(fates[window]))
         _add_bounds(window, fates[window], requests)
@@ -73,7 +78,17 @@ def _by_window(rows: Sequence[Interruption], windows: Sequence[FaultWindow]) -> 
     return found
 
 
-def _count(window: FaultWindow, fates: Sequence[Fate]) -> UserRecovery:
+def _unserved_at_once(impact: Impact, unserved: Counter[int]) -> int:
+    """Return the peak of the report's chart in the fault's outages, less the users that are unserved anyway.
+
+    The rows count a user by its first interruption, and so miss it if that one looked ordinary.
+    """
+    seconds = (range(int(impact.begin_s + begin_s), int(impact.begin_s + end_s)) for begin_s, end_s in impact.downtime)
+    peak = max((unserved[at_s] for outage in seconds for at_s in outage if at_s < impact.stop), default=0)
+    return peak - min(unserved[at_s] for at_s in range(impact.first - 1, max(impact.stop - 1, impact.first)))
+
+
+def _count(window: FaultWindow, fates: Sequence[Fate], unserved_by_second: Counter[int]) -> UserRecovery:
     impact = window.impact
 
     def having(outcome: Outcome) -> list[Interruption]:
@@ -92,6 +107,7 @@ def _count(window: FaultWindow, fates: Sequence[Fate]) -> UserRecovery:
     first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
     carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
     affected = max(first, min(first + carried, window.present), not_served, *(row.users for row in rows))
+    affected = max(affected, _unserved_at_once(impact, unserved_by_second))
     served = [fate for fate in fates if fate.outcome is Outcome.SERVED and affected > not_served]
     return UserRecovery(
         fault=impact.fault.id,
