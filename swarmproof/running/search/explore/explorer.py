@@ -149,6 +149,9 @@ class Explorer:
         self.singles = [
             Experiment((one,), has_fixed_rate=one.is_trigger and not has_rate) for one in chosen if not one.excluded
         ]
+        # A trigger needs the control run first, so a narrow search with `--max-runs 2` would try no fault.
+        first = next((one for one in self.singles if not one.has_fixed_rate), None)
+        self.singles.sort(key=lambda one: one is not first)
         self.combinations = [
             experiment
             for experiment in combinations_of(

@@ -144,7 +144,12 @@ def _injections(contents: Contents, base: BasePlan) -> Iterator[tuple[int, Fault
             spec = due[record.id].spec
             at_s = record.elapsed_s if spec.after_operations else due[record.id].due_s
             yield record.id, replace(spec, at_s=at_s, every_s=None, jitter_s=0.0, count=None, after_operations=None)
-        elif record.id >= FIRST_LIVE_ID and record.took_effect and contents.fault_at_s(record) >= 0:
+        elif (
+            record.id >= FIRST_LIVE_ID
+            and not record.is_scheduled_load
+            and record.took_effect
+            and contents.fault_at_s(record) >= 0
+        ):
             spec = parse_fault(f"{record.kind} {record.target} {record.how} @{contents.fault_at_s(record):.1f}s")
             ended_s = contents.elapsed_s(record.healed_ns) if record.healed_ns else None
             yield record.id, replace(spec, heal_after_s=ended_s and round(max(0.1, ended_s - (spec.at_s or 0)), 1))
