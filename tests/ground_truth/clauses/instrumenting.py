@@ -33,7 +33,7 @@ class Switches(dict[str, bool]):
 
 
 class Rules:
-    """The instrumented modules. Put it first in `sys.meta_path` before any of them is imported."""
+    """The instrumented modules. Put it in `sys.meta_path` before any of them is imported."""
 
     def __init__(self, root: Path, paths: Iterable[Path]) -> None:
         self.clauses: list[Clause] = []
