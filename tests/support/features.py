@@ -217,6 +217,10 @@ FEATURES = {
         "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[http-0-healthy]",
         "workloads/ledger/test_setup_writes.py::test_writes_and_edits_of_setups_are_checked[rpc-2-forgetful]",
     ),
+    "backlogs": (
+        "workloads/reading/test_backlog_runs.py::test_a_worker_with_headroom_catches_up[read]",
+        "workloads/reading/test_backlog_runs.py::test_a_backlog_that_stays_is_no_recovery_and_no_loss[read]",
+    ),
     "writes at risk": (
         "workloads/ledger/test_risk.py::test_a_fault_waits_for_a_late_writer[healthy]",
         "workloads/ledger/test_risk.py::test_a_server_that_keeps_nothing_does_not_pass_with_writes_after_the_kill",

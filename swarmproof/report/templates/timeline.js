@@ -210,28 +210,45 @@ function drawUsers({t, served, unserved}, domain) {
     yaxis: {domain, range: [0, 1.08 * most], tickvals: [0, most], fixedrange: true, automargin: false}};
 }
 
+// How far each ledger is behind the one that it follows.
+function drawDelays(ledgers, domain) {
+  const colour = place => HUES[place % 3], shared = {yaxis: "y5"};
+  const traces = ledgers.flatMap(({name, t, delay_s, normal_s}, place) => [
+    line(t, delay_s, name, css(colour(place)), {...shared, hovertemplate: `${plain(name)}: %{y:.1f} s behind<extra></extra>`}),
+    {...shared, x: range, y: [normal_s, normal_s], mode: "lines", hoverinfo: "skip",
+      line: {color: css(colour(place)), dash: "dot", width: 1}}]);
+  const keys = ledgers.slice(0, 3).map(({name}, place) => ["━", shorten(name, 16), colour(place)]);
+  if (ledgers.some(ledger => ledger.normal_s)) keys.push(["┄", "normal up to", "--soft"]);
+  const top = Math.max(...traces.flatMap(trace => trace.y));
+  return {traces, annotations: [title("Delay", keys, domain[1])],
+    yaxis: {domain, range: [-0.05 * top, 1.1 * top], ticksuffix: " s", nticks: 4, fixedrange: true, automargin: false}};
+}
+
 const stallBands = (y0, y1) => bands(data.stalls, tint("--grey", 0.22), y0, y1);
 
 function drawTimeline() {
   const series = data.series[operation], lanes = lanesOf(series), height = timeline.clientHeight - MARGIN.b;
   const perPixel = (visible[1] - visible[0]) / (timeline.clientWidth - MARGIN.l - MARGIN.r);
-  const lanesPx = Math.min(LANE_PX * lanes.length, series ? 0.42 * height : height);
-  // From the bottom: times, requests and users.
-  const shares = !series ? [] : data.served.t ? [0.42, 0.33, 0.25] : [0.5, 0.5];
+  const lanesPx = Math.min(LANE_PX * lanes.length, series || data.delays ? 0.42 * height : height);
+  // From the bottom: times, requests, users and delays.
+  const usual = !series ? [] : data.served.t ? [0.42, 0.33, 0.25] : [0.5, 0.5];
+  const shares = data.delays ? [...usual.map(share => 0.75 * share), series ? 0.25 : 1] : usual;
   const panelsPx = height - lanesPx - shares.length * TITLE_PX;
   let top = -TITLE_PX;
   const domains = shares.map(share => [(top += TITLE_PX) / height, (top += share * panelsPx) / height]);
   const panels = series ? [drawTimes(series, domains[0], shares[0] * panelsPx), drawRequests(series, domains[1])] : [];
-  if (domains[2]) panels.push(drawUsers(data.served, domains[2]));
-  const parts = [...panels, ...lanes.map((lane, row) => (lane.bars ? drawBars : drawMarks)(lane, row, perPixel))];
+  if (usual[2]) panels.push(drawUsers(data.served, domains[2]));
+  const delays = data.delays ? [drawDelays(data.delays, domains.at(-1))] : [];
+  const parts = [...panels, ...delays, ...lanes.map((lane, row) => (lane.bars ? drawBars : drawMarks)(lane, row, perPixel))];
   Plotly.react(timeline, parts.flatMap(part => part.traces), layout({
     width: timeline.clientWidth, height: timeline.clientHeight, margin: {...MARGIN, pad: 4},
     showlegend: false, hovermode: "closest", barmode: "overlay", annotations: parts.flatMap(part => part.annotations),
     shapes: domains.flatMap(panel => [...faultBands(...panel), ...stallBands(...panel)]),
     xaxis: {...secondsAxis(), range: [...visible], showgrid: false, automargin: false, tickangle: 0,
-      anchor: series ? "y" : "y3"},
+      anchor: series ? "y" : data.delays ? "y5" : "y3"},
     yaxis: {...panels[0]?.yaxis ?? {visible: false}, showline: false}, yaxis2: axis({...panels[1]?.yaxis, showline: false}),
     yaxis4: axis({...panels[2]?.yaxis ?? {visible: false}, showline: false}),
+    yaxis5: axis({...delays[0]?.yaxis ?? {visible: false}, showline: false}),
     yaxis3: axis({domain: [1 - lanesPx / height, 1], range: [lanes.length - 0.5, -0.5], visible: lanes.length > 0,
       tickvals: lanes.map((_, row) => row), ticktext: lanes.map(lane => plain(lane.name)),
       showgrid: false, showline: false, fixedrange: true, automargin: false}),

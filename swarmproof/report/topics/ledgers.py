@@ -146,7 +146,7 @@ def caught_up_text(verdict: StoredVerdict) -> str:
 
 
 def delay_series(verdict: StoredVerdict) -> list[dict[str, Any]]:
-    """The data of ledgers.js."""
+    """For the timeline. A follower that was never a second behind would only take room from its other panels."""
     normal_s = {backlog.follower: backlog.normal_s for backlog in backlogs_of(verdict)}
     return [
         {
@@ -156,7 +156,7 @@ def delay_series(verdict: StoredVerdict) -> list[dict[str, Any]]:
             "normal_s": normal_s.get(name),
         }
         for name, ledger in verdict.ledgers.items()
-        if ledger.delays
+        if any(delay_s >= 1 for _, delay_s in ledger.delays)
     ]
 
 

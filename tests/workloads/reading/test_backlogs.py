@@ -16,6 +16,8 @@ from swarmproof.records.histories.events import RecordedEvent, read_events
 from swarmproof.records.histories.ledgers import LATE_ENTRIES, Delay, LateRead
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord, append_fault
 from swarmproof.records.run.run_info import RunInfo
+from swarmproof.report.contents import read_contents
+from swarmproof.report.topics.ledgers import delay_series
 from swarmproof.running.phases.rules import LoadState, decide
 from swarmproof.workloads.ledger.readers import delays, reading
 from swarmproof.workloads.ledger.readers.read_writes import Write
@@ -118,6 +120,14 @@ def test_findings(tmp_path, measured, options, kinds):
     checks = stored(tmp_path, measured, **options).judge(write=False).assessments
     rulings = [ruling for check in checks for ruling in check.rulings if ruling.subject == "mails"]
     assert [ruling.kind for ruling in rulings if not ruling.explained_by] == kinds
+
+
+@pytest.mark.parametrize(("delay_s", "charted"), [(paused(0), [("mails", 10, 2)]), (step(0, 0.5), [])])
+def test_the_timeline_gets_a_noticeable_delay(tmp_path, delay_s, charted):
+    shop = stored(tmp_path, series(delay_s))
+    shop.judge()
+    found = delay_series(read_contents(shop.run).stored)
+    assert [(line["name"], line["delay_s"][-1], line["normal_s"]) for line in found] == charted
 
 
 def test_without_a_baseline_or_within_nothing_is_claimed(tmp_path):

@@ -16,6 +16,7 @@ from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.histories.ledgers import LATE_ENTRIES, LEDGER
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.workloads import installed
 
@@ -42,13 +43,14 @@ def assess(case: Case) -> Iterator[Assessment]:
 
 def backlogs_of(case: Case) -> dict[str, Backlog]:
     """Return the followers whose delay was measured around a fault. A reader in doubt, as of one page, shows none."""
-    if not case.fault_periods:
+    faults = [FaultPeriod.of(fault) for fault in case.faults_and_spikes if fault.took_effect]
+    if not faults:
         return {}
     ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
     if LEDGER in case.events.others:
         ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
     found = {
-        name: Backlog(ledger.read.how.delays, ledger.read.how.allowed_s, case.info, case.fault_periods)
+        name: Backlog(ledger.read.how.delays, ledger.read.how.allowed_s, case.info, faults)
         for name, ledger in ledgers.items()
         if ledger.read and not ledger.problem
     }
