@@ -117,7 +117,8 @@ class Contents:
     def changes(self) -> ChangeTable:
         """Each request and task by phase. It is kept, because it takes passes over all latencies."""
         if self._changes is None:
-            self._changes = change_table(self.latency, self.faults)
+            slowdowns = self.stored.check("liveness").facts.recovery.slowdowns
+            self._changes = change_table(self.latency, self.faults, slowdowns)
         return self._changes
 
     @property

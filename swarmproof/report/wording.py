@@ -57,6 +57,7 @@ _WIDE_S: Final = 1.0
 _IMPRECISIONS: Final[dict[str, str]] = {
     Imprecision.RARE_REQUESTS: "there were too few {requests} to show an earlier end",
     Imprecision.SINGLE_REQUESTS: "single {requests} were slow or failed until then",
+    Imprecision.SLOWDOWN: "{requests} may have been much slower than before until then",
     Imprecision.STALL: "a stall of the load generator hides its end",
     Imprecision.WHOLE_SECONDS: "the run has only counts per second",
 }
@@ -138,13 +139,19 @@ def recovery_of_fault(fault: FaultRecord, time: RecoveryTime | None) -> FaultRec
     return next((found for found in (time.faults if time else ()) if found.fault == fault.id), recorded)
 
 
+def recovered_words(recovery: FaultRecovery) -> str:
+    """What the requests did at the recovery time. Slow ones had worked before that."""
+    return "returned to normal speed" if recovery.imprecision == Imprecision.SLOWDOWN else "worked again"
+
+
 def why_imprecise(recovery: FaultRecovery) -> str:
     """Such as `an upper bound: the outage was last seen after 0.31 s, but ...`; "" if the bounds are close."""
     if recovery.after_s is None or recovery.at_least_s is None or recovery.after_s - recovery.at_least_s <= _WIDE_S:
         return ""
     seen = "no outage was seen"
     if recovery.at_least_s:
-        seen = f"the outage was last seen after {seconds_text(recovery.at_least_s)}"
+        trouble = "trouble" if recovery.imprecision == Imprecision.SLOWDOWN else "outage"
+        seen = f"the {trouble} was last seen after {seconds_text(recovery.at_least_s)}"
     requests = f"requests of {recovery.name}" if recovery.name else "requests"
     reason = _IMPRECISIONS.get(recovery.imprecision, "").replace("{requests}", requests)
     return f"an upper bound: {seen}, but {reason}" if reason else f"an upper bound: {seen}"
@@ -155,7 +162,7 @@ def _what_clients_saw(fault: FaultRecord, recovery: FaultRecovery) -> list[str]:
         return [f"{name_some(fault.not_recovered, 1)} had not recovered when the load ended"]
     if not recovery.after_s:
         return [] if recovery.after_s is None else ["no outage for the clients"]
-    text = f"requests worked again within {seconds_text(recovery.after_s)}"
+    text = f"requests {recovered_words(recovery)} within {seconds_text(recovery.after_s)}"
     if fault.kind in IN_TURN:  # a duration, not a time since the fault began
         text += " of the start of each outage"
     parts = [f"{text} ({why})" if (why := why_imprecise(recovery)) else text]

@@ -79,8 +79,10 @@ _OF_FAILURES: Final = {
 _OF_LOST_WORKERS: Final = frozenset(
     {kinds.GENERATOR_TROUBLE, kinds.MISSED_ARRIVALS, kinds.DIFFERENT_LOAD, kinds.UNEVEN_LOAD}
 )
-_UNPROVEN: Final = frozenset({"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY, kinds.UNSERVED_USERS})
-_OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY})
+_UNPROVEN: Final = frozenset(
+    {"liveness", kinds.OPEN_OUTAGE, kinds.UNPROVEN_RECOVERY, kinds.UNSERVED_USERS, kinds.OPEN_SLOWDOWN}
+)
+_OUTAGES: Final = frozenset({kinds.LASTING_OUTAGE, kinds.NO_RECOVERY, kinds.LATE_RECOVERY, kinds.LASTING_SLOWDOWN})
 _DEATHS: Final = frozenset({services.UNRECOVERED, services.EXIT, services.UNHEALTHY_AT_END, services.FAILED_HEAL})
 _OF_OUTAGES: Final = (
     _DEATHS | _OUTAGES | _UNPROVEN | _OF_FAILURES | {kinds.THRESHOLDS, kinds.RECOVERY_LIMIT, services.LATE_SERVICE}
@@ -240,6 +242,15 @@ KINDS: Final[dict[str, Kind]] = {
         remedy=_FIND_OUTAGE,
         causes=_OF_OUTAGES,
     ),
+    kinds.LASTING_SLOWDOWN: Kind(
+        RECOVERY,
+        "A request name worked after a fault, but was still much slower than before at the deadline",
+        effect=INVALID,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+        remedy="look for a full queue, retries or an empty cache, or raise slowdown_factor if that is acceptable",
+        causes=_UNPROVEN | {kinds.LASTING_SLOWDOWN, kinds.UNANSWERED_REQUESTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
+    ),
     services.LATE_SERVICE: Kind(
         RECOVERY,
         "An untolerated exit or ill health of a service outlasted the deadline, but ended before the load did",
@@ -272,6 +283,15 @@ KINDS: Final[dict[str, Kind]] = {
     kinds.OPEN_OUTAGE: Kind(
         RECOVERY,
         "An outage had not ended when the load did, before its deadline",
+        effect=UNKNOWN,
+        tolerances=("unrecovered", OVERLOAD),
+        is_always_listed=True,
+        remedy=_RUN_LONGER,
+        causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.RECOVERY_LIMIT},
+    ),
+    kinds.OPEN_SLOWDOWN: Kind(
+        RECOVERY,
+        "A request name stayed much slower after a fault, but the load ended early, or there may be another cause",
         effect=UNKNOWN,
         tolerances=("unrecovered", OVERLOAD),
         is_always_listed=True,

@@ -19,6 +19,7 @@ stalls            streams that waited unusually long for data
 incidents         the outages and silences that the requests alone show
 closing           whether the requests after the last deadline are as good as those of the baseline
 users             which users a fault affected, and whether they were served again
+slowdowns         whether response times were normal again
 impact            the outages by fault, and the unplanned rest, for the liveness check and the `recovery` threshold
 ending            what a load still has to wait for
 figures           counts and response times around an outage

@@ -94,11 +94,11 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
         }
         if figures["outage_s"] is not None or impact.unrecovered:
             figures["outage_at_least_s"] = impact.outage_at_least_s
-        if figures["recovery_s"] is not None or caused.unrecovered:
+        if figures["recovery_s"] is not None or caused.unrecovered or caused.still_slow:
             figures["recovery_at_least_s"] = caused.recovery_at_least_s
         fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
         fault.figures |= {name: value for name, value in figures.items() if value is not None}
-        fault.not_recovered = caused.unrecovered
+        fault.not_recovered = list(dict.fromkeys([*caused.unrecovered, *caused.still_slow]))
         append_fault(run, fault)
         later = [other.fault for other in impacts[place + 1 :]]
         rows.append(costs.of(fault, later, of_clients) | {PERIODS: periods_cell(impact.downtime)})
@@ -155,7 +155,7 @@ class CostRows:
         Requests are counted until the target's clients recovered: as in their `direct` impact, else as in the record.
         """
         recovery_s = direct.recovery_s if direct else fault.figures.get("recovery_s")
-        has_recovered = not (direct.unrecovered if direct else fault.not_recovered)
+        has_recovered = not (direct.unrecovered or direct.still_slow if direct else fault.not_recovered)
         names, in_history = self._clients.affected_by(fault)
         line = self._timeline(names)
         begin_ns, last_ns = fault.requested_ns, int(self._latency.span().end_s * NS_PER_S)

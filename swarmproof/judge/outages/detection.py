@@ -14,7 +14,7 @@ from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, Incident, Period, failures_within, outages_around
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
-from swarmproof.judge.outages.recovery import UserRecovery
+from swarmproof.judge.outages.recovery import Slowdown, UserRecovery
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
@@ -168,6 +168,8 @@ class Impact:
     waiting: list[UnservedUsers] = field(default_factory=list)
     #: By name, the least and the most recovery time of the users that kept failing or waiting.
     user_bounds_s: dict[str, tuple[float, float]] = field(default_factory=dict)
+    #: By name, the requests that succeeded after the heal, but were much slower than before.
+    slowdowns: dict[str, Slowdown] = field(default_factory=dict)
 
     def script_cause(self, latency: LatencyStore, name: str) -> ScriptCause | None:
         """Return how the script may have prolonged an outage of this name; None if it cannot have."""
@@ -197,6 +199,19 @@ class Impact:
         return names or sorted({users.example.name for users in self.unserved if not users.served_s})
 
     @property
+    def still_slow(self) -> list[str]:
+        """The request names whose times were not seen to be normal again."""
+        return [name for name, slow in self.slowdowns.items() if slow.after_s is None]
+
+    @property
+    def slow_bounds_s(self) -> tuple[float, float]:
+        """The least and the most recovery time by the slowdowns. For a rolling fault, they count from the heal."""
+        since_s = self.healed_s - self.begin_s if self.fault.kind in IN_TURN else 0.0
+        least_s = max([since_s, *(slow.at_least_s for slow in self.slowdowns.values())])
+        most_s = max([since_s, *(slow.after_s or math.inf for slow in self.slowdowns.values())])
+        return least_s - since_s, most_s - since_s
+
+    @property
     def is_observed(self) -> bool:
         """Whether any name was requested again after the fault."""
         return any(outage.state is not State.UNTRIED for outage in self.outages.values())
@@ -221,13 +236,13 @@ class Impact:
 
     @property
     def recovery_s(self) -> float | None:
-        """The most time from the fault until every name worked again; 0 without an outage, None if it is unknown."""
+        """The most time from the fault until every name was normal; 0 if all stayed so, None if it is unknown."""
         if (most_s := self.outage_s) is None:
             return None
         if self.fault.kind not in IN_TURN:
             ends_s = (outage.end_s for outage in self.outages.values())
             most_s = max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s
-        most_s = max([most_s, *(user_s for _, user_s in self.user_bounds_s.values())])
+        most_s = max([most_s, self.slow_bounds_s[1], *(user_s for _, user_s in self.user_bounds_s.values())])
         return round(most_s, 4) if most_s < math.inf else None
 
     @property
@@ -238,7 +253,7 @@ class Impact:
     @property
     def recovery_at_least_s(self) -> float:
         """The time from the fault until a request last failed, or a user last waited."""
-        users_s = max((least_s for least_s, _ in self.user_bounds_s.values()), default=0.0)
+        users_s = max(least_s for least_s, _ in (self.slow_bounds_s, *self.user_bounds_s.values()))
         if self.fault.kind in IN_TURN:
             return max(self.outage_at_least_s, users_s)
         return round(max([users_s, *(outage.proven_until_s - self.begin_s for outage in self.outages.values())]), 4)

@@ -17,6 +17,7 @@ from swarmproof.judge.outages.closing import Closing, have_stopped
 from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
+from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.roles import Role
@@ -45,6 +46,7 @@ class Wait(Enum):
     DEADLINE = "the recovery deadline"
     REQUESTS = "more requests"
     RECOVERY = "the recovery"
+    NORMAL_TIMES = "normal response times"
     PUSH = "the next push"
     RELAPSE = "a possible relapse"
 
@@ -85,7 +87,14 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
 
     found = Outages(requests, faults)
     last, closing = found.impacts[-1], found.closing
-    if missed := list(_missed(found)):
+    slowdowns = [slow for impact in found.impacts for slow in impact.slowdowns.values() if _matters(slow, requests)]
+    is_too_slow = any(slow.misses_deadline for slow in slowdowns)
+    unsettled = [slow for slow in slowdowns if _is_unsettled(slow, last, requests)]
+    watch_s = MAX_CLOSING_S if any(slow.is_falling for slow in unsettled) else LATE_WATCH_S
+    normal = wait(Wait.NORMAL_TIMES, [slow.name for slow in unsettled], watch_s)
+    if unsettled and not normal.is_capped and (times_late_recovery or not is_too_slow):
+        return normal
+    if (missed := list(_missed(found))) or is_too_slow:
         late = wait(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
         return late if late.names and times_late_recovery and not late.is_capped else None
     # Under a fault that stays, no amount of failures convicts.
@@ -114,6 +123,15 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     lacking = [name for name in _lacking(closing, deadline_s, last.bound_s) if not requests.counts_only_failures(name)]
     rare = wait(Wait.REQUESTS, [name for name in lacking if not requests.is_done(name)], min(RARE_WATCH_S, cap_s))
     return rare if rare.names and not rare.is_capped else None
+
+
+def _matters(slow: Slowdown, requests: Requests) -> bool:
+    return not (slow.is_in_time or requests.expects_no_recovery(slow.name) or requests.expects_overload(slow.name))
+
+
+def _is_unsettled(slow: Slowdown, last: Impact, requests: Requests) -> bool:
+    """Whether it goes on, or has ended so recently that it may only have paused."""
+    return slow.fault == last.fault.id and last.begin_s + (slow.after_s or math.inf) + MIN_CLOSING_S > requests.end_s
 
 
 def _has_never_worked(requests: Requests, fault_s: int) -> bool:

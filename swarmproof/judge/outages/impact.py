@@ -42,6 +42,7 @@ from swarmproof.judge.outages.periods import (
     outages_around,
 )
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, earlier_overload
+from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.users.totals import add_users
@@ -71,6 +72,7 @@ class Outages:
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
             add_users(self.impacts, requests)
+            add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
         self.beside_faults = list(self._beside_faults())
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]

@@ -66,6 +66,48 @@ class Imprecision(StrEnum):
     SINGLE_REQUESTS = "single requests"
     STALL = "stall"
     WHOLE_SECONDS = "whole seconds"
+    #: Requests succeeded, but were much slower than before.
+    SLOWDOWN = "slowdown"
+
+
+class SlowdownDoubt(StrEnum):
+    """Why a slowdown does not prove that the server missed the deadline."""
+
+    EARLY_END = "early end"
+    FEW_REQUESTS = "few requests"
+    HIGHER_LOAD = "higher load"
+    BUSY_MACHINE = "busy machine"
+    #: The requests waited in the generator, and the server answered them quickly.
+    UNSENT = "unsent"
+    EARLIER_RISE = "earlier rise"
+    LATE_BEGIN = "late begin"
+
+
+class Slowdown(JsonRecord):
+    """A request name that was much slower after a heal than before the faults."""
+
+    name: str = ""
+    #: The fault's id.
+    fault: int = 0
+    #: The median before the faults, and that of the slowdown, or of its last seconds if it did not end.
+    usual_s: float = 0.0
+    slow_s: float = 0.0
+    #: By when it was normal again, or None, and until when the fault kept it slow. Both count from the fault.
+    after_s: float | None = None
+    at_least_s: float = 0.0
+    #: Whether it ended, or the next fault came, by the deadline.
+    is_in_time: bool = False
+    #: A `SlowdownDoubt`, or "".
+    doubt: str = ""
+    is_falling: bool = False
+
+    @property
+    def misses_deadline(self) -> bool:
+        return not (self.is_in_time or self.doubt)
+
+    @property
+    def severity(self) -> tuple[bool, bool, bool]:
+        return self.misses_deadline, not self.is_in_time, self.after_s is None
 
 
 class FaultRecovery(JsonRecord):
@@ -101,6 +143,7 @@ class RecoveryTime(JsonRecord):
     faults: Sequence[FaultRecovery] = ()
     #: Whether `after_s` is the length of an outage that no fault caused.
     is_unplanned: bool = False
+    slowdowns: Sequence[Slowdown] = ()
 
     @classmethod
     def of(cls, evidence: Mapping[str, Any]) -> Self:

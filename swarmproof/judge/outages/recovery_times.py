@@ -13,7 +13,8 @@ from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 def recovery_from(impact: Impact) -> FaultRecovery:
     """Return the bounds of the recovery time, and why they are apart."""
     # If nobody asked during a fault, the first response after it still bounds the recovery.
-    after_s = impact.resumed_s - impact.begin_s if impact.is_untested else impact.recovery_s
+    resumed_s = max(impact.resumed_s - impact.begin_s, impact.slow_bounds_s[1])
+    after_s = resumed_s if impact.is_untested else impact.recovery_s
     found = FaultRecovery(fault=impact.fault.id, at_least_s=impact.recovery_at_least_s)
     if after_s is None or after_s == math.inf:
         return found
@@ -34,6 +35,8 @@ def _upper_bounds(impact: Impact) -> Iterator[tuple[float, Imprecision, str]]:
             has_stall = any(part.unobserved_since_s < math.inf for part in outage.incidents)
             imprecision = Imprecision.STALL if has_stall else Imprecision.RARE_REQUESTS
         yield outage.longest_s if is_in_turn else outage.end_s - impact.begin_s, imprecision, name
+    if slowest := max(impact.slowdowns.values(), key=lambda slow: slow.after_s or 0, default=None):
+        yield impact.slow_bounds_s[1], Imprecision.SLOWDOWN, slowest.name
     for name, (_, most_s) in impact.user_bounds_s.items():
         yield most_s, Imprecision.RARE_REQUESTS, name
     for name, until_s in () if is_in_turn else impact.harmed_until_s.items():
@@ -48,13 +51,14 @@ def _upper_bounds(impact: Impact) -> Iterator[tuple[float, Imprecision, str]]:
 def for_clients(impact: Impact, clients: Clients) -> Impact:
     """Narrow an impact to the request names of its target's clients; keep all if nobody knows which those are."""
     if clients.misses(impact.fault):
-        return replace(impact, outages={}, unserved=[], user_bounds_s={})
+        return replace(impact, outages={}, unserved=[], user_bounds_s={}, slowdowns={})
     names = {ALL_NAMES, *(clients.affected_by(impact.fault).operations or impact.outages)}
     outages = {name: outage for name, outage in impact.outages.items() if name in names}
     others = impact.outages.keys() - names
     harmed = {name: until_s for name, until_s in impact.harmed_until_s.items() if name not in others}
     bounds = {name: bounds_s for name, bounds_s in impact.user_bounds_s.items() if name not in others}
-    return replace(impact, outages=outages, harmed_until_s=harmed, user_bounds_s=bounds)
+    slowdowns = {name: slow for name, slow in impact.slowdowns.items() if name not in others}
+    return replace(impact, outages=outages, harmed_until_s=harmed, user_bounds_s=bounds, slowdowns=slowdowns)
 
 
 def attributed(impacts: Sequence[Impact], clients: Clients) -> list[Impact]:
@@ -95,8 +99,12 @@ def _with_unexplained(direct: Impact, whole: Impact, earlier: Sequence[Impact]) 
         for name, bounds_s in whole.user_bounds_s.items()
         if not any(served_s(other, name) >= served_s(whole, name) for other in earlier)
     }
+    slowdowns = {
+        name: slow for name, slow in whole.slowdowns.items() if not any(name in other.still_slow for other in earlier)
+    }
     return replace(
         direct,
+        slowdowns=direct.slowdowns | slowdowns,
         outages=direct.outages | outages,
         harmed_until_s=direct.harmed_until_s | harmed,
         user_bounds_s=direct.user_bounds_s | bounds,

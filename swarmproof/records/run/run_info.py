@@ -164,6 +164,7 @@ class EvidenceBounds(JsonRecord):
     """The plan's `[evidence]`; None where the check's default applies."""
 
     recovery_within_s: Annotated[float, ANY_SIZE] | None = None
+    slowdown_factor: Annotated[float, ANY_SIZE] | None = None
     writes_before_kill: Annotated[float, ANY_SIZE] | None = None
 
 

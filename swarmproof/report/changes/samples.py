@@ -151,11 +151,6 @@ class Phases:
             outlasting,
         )
 
-    def final_times(self, series: Series) -> Histogram:
-        """Return the times in the second half of what followed the last heal, when caches are warm again."""
-        healed, stop = self.stretches[DURING][-1][1], self._whole[1]
-        return times_after(series.times, self._periods, (healed + stop) // 2, stop)
-
     def lowest_rate(self, series: Series, length_s: float) -> float:
         """Return the fewest successes per second in any period of this length shortly before the faults.
 

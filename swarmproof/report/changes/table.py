@@ -7,7 +7,7 @@ from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
 from swarmproof.judge.outages.baseline import ENOUGH, LUCK, Counts
-from swarmproof.judge.outages.request_timeline import STALL_FACTOR
+from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
@@ -66,7 +66,7 @@ class Row:
     phases: dict[str, Figures]
     #: The largest first.
     changes: tuple[Change, ...] = ()
-    #: The median at the end of the load, if it was still far higher than before the faults.
+    #: The median at the end of the load, if the verdict found it still slow.
     final_p50_us: float | None = None
     #: Whether it was not seen to work again after a fault, for all of its users or for some.
     not_recovered: bool = False
@@ -89,11 +89,11 @@ class ChangeTable:
         return DURING in self.phases_s
 
 
-def change_table(store: LatencyStore, faults: Sequence[FaultRecord]) -> ChangeTable:
+def change_table(store: LatencyStore, faults: Sequence[FaultRecord], slowdowns: Sequence[Slowdown] = ()) -> ChangeTable:
     """Measure and compare every name. It is empty if no request was recorded."""
     if not store.seconds():
         return ChangeTable()
-    comparison = _Comparison(store, [fault for fault in faults if fault.took_effect])
+    comparison = _Comparison(store, [fault for fault in faults if fault.took_effect], slowdowns)
     rows = [comparison.row(*subject) for subject in interruptible(subjects_of(store))]
     rare = [row.name for row in rows if _is_rare(row)]
     if rare[1:]:
@@ -143,7 +143,8 @@ def _importance(row: Row) -> tuple[float, ...]:
 
 
 class _Comparison:
-    def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord]) -> None:
+    def __init__(self, store: LatencyStore, faults: Sequence[FaultRecord], slowdowns: Sequence[Slowdown]) -> None:
+        self._final_us = {slow.name: slow.slow_s * US_PER_S for slow in slowdowns if slow.after_s is None}
         self.phases = phases = Phases(store, faults)
         self._unrecovered = {name for fault in faults for name in fault.not_recovered}
         self._unrecovered |= set(map(events_of, self._unrecovered))
@@ -166,9 +167,7 @@ class _Comparison:
         changes = [change for phase in samples if phase != BEFORE for change in self._changes(series, samples, phase)]
         if kind is Kind.CONNECTION:  # what the users lost by it is in the rows of their requests
             changes = [replace(change, is_major=False) for change in changes]
-        final = self.phases.final_times(series)
-        lasting = higher_median(samples[BEFORE].times[0], final, AFTER, self._chance)
-        final_us = final.percentile_us(50) if lasting and lasting.is_major and lasting.size >= STALL_FACTOR else None
+        final_us = None if kind is Kind.TASK else self._final_us.get(name)
         return Row(name, kind, figures, tuple(sorted(changes, key=_weight, reverse=True)), final_us, not_recovered)
 
     def _changes(self, series: Series, samples: Mapping[str, Sample], phase: str) -> Iterator[Change]:

@@ -13,7 +13,7 @@ from swarmproof.report.topics.commands import plan_source, try_arguments
 #: The start of `TRY`, of what `try_repeatedly` returns, and of the other commands that need the run's plan or records.
 _COMMAND: Final = re.compile(r"`swarmproof (try|explore|check)(?=`| --repeat )")
 #: The keys and tables of a plan that advice names, and for which there is no option.
-PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
+PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bslowdown_factor\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
 
 
 def completed(step: str, contents: Contents) -> str:

@@ -11,7 +11,7 @@ from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, Recovery
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
-from swarmproof.report.wording import node, recovery_of_fault, what_happened, why_imprecise
+from swarmproof.report.wording import node, recovered_words, recovery_of_fault, what_happened, why_imprecise
 
 #: A user's wait for a reply that never came is mentioned if it outlasted the recovery by this much.
 _LONG_WAIT_S: Final = 1.0
@@ -120,7 +120,7 @@ def recovery_time_text(contents: Contents) -> str:
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"
     length, notes = seconds_text(slowest.after_s), [why_imprecise(slowest)]
-    text = f"{which} worked again within {length}"
+    text = f"{which} {recovered_words(slowest)} within {length}"
     if only_holds(contents.with_warm_up or contents.latency):
         text, notes = f"the users were connected again within {length}", []
     if not slowest.after_s:
@@ -188,9 +188,9 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         return f"{story}, without an outage"
     # After a failover the requests work before the victim is back, and after a restart of its clients much later.
     is_back = is_simple and all(_was_restarted_within(fault, after_s) for fault in faults)
-    resumed = (
-        "the users reconnected" if only_holds(contents.with_warm_up or contents.latency) else "requests worked again"
-    )
+    resumed = f"requests {recovered_words(slowest_recovery(contents))}"
+    if only_holds(contents.with_warm_up or contents.latency):
+        resumed = "the users reconnected"
     return f"{story}, and {'was back' if is_back else resumed} within {seconds_text(after_s)}"
 
 

@@ -147,6 +147,8 @@ class Plan(BaseModel):
             if key not in known:
                 hint = "".join(f"did you mean {one}? " for one in difflib.get_close_matches(key, known, 1))
                 raise ValueError(f"unknown key {key}; {hint}the keys are: {', '.join(known)}")
+            if key == "slowdown_factor" and not value > 1:
+                raise ValueError(f"{key} must be more than 1")
             if not value >= 0:
                 raise ValueError(f"{key} must be 0 or more")
         return evidence

@@ -101,8 +101,14 @@ def cost_cells(trial: Trial) -> list[str]:
     outage = NOT_CHECKED if trial.outage_s is None else "none"
     if trial.outage_s:  # it may have been rounded up to whole seconds
         outage = f"up to {in_words(trial.outage_s)}"
+    if trial.slowdown_s == float("inf") and trial.outage_s is not None:
+        outage += ", stays slow"
+    elif trial.result is not None and not trial.has_recovered:
+        outage = "not ended"
+    elif (trial.outage_s or 0) < trial.slowdown_s < float("inf"):
+        outage += f", slow until {in_words(trial.slowdown_s)}"
     return [
-        outage if trial.has_recovered or trial.result is None else "not ended",
+        outage,
         f"{failed} (+{unknown} unknown)" if trial.requests("unknown") else failed,
         f"at least {lost}" if trial.lost_at_least else lost,
         duplicated,

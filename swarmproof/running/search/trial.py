@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
@@ -88,6 +89,13 @@ class Trial:
     @property
     def has_recovered(self) -> bool:
         return self.result is not None and not any(outage.not_recovered for outage in self.result.outages)
+
+    @property
+    def slowdown_s(self) -> float:
+        """The longest time from a fault until slow requests were normal again; 0 without any, or infinite."""
+        liveness = self.result.checks.get("liveness") if self.result is not None else None
+        slowdowns = RecoveryTime.of(liveness.evidence).slowdowns if liveness else ()
+        return max((slow.after_s or float("inf") for slow in slowdowns), default=0.0)
 
     @property
     def outage_s(self) -> float | None:

@@ -116,12 +116,12 @@ def test_only_a_long_wait_is_released_by_the_heal(waited_s, recovery_s):
     assert world.case().impacts[0].recovery_s == pytest.approx(recovery_s, abs=0.2)
 
 
-@pytest.mark.parametrize(("late_per_s", "at_most_s"), [(1, 13), (40, 9)])
-def test_a_trickle_of_late_replies_does_not_end_an_outage(late_per_s: int, at_most_s: float) -> None:
+@pytest.mark.parametrize("late_per_s", [1, 40])
+def test_late_replies_are_no_recovery(late_per_s: int) -> None:
     """An election lasts from 5 s to 6 s. From the heal at 12 s until 18 s, replies take 2 s."""
     load = Load(0, 30, [(5, 12)]).send("GET /", 40, between(5, 6), until_s=12)
     late = [(12 + number / late_per_s, 2.0) for number in range(4 * late_per_s + 1)]
     for sent_s, took_s in [*late, *((18 + number / 40, 0.005) for number in range(480))]:
         load.recorder.record("GET /", load.ns(sent_s), load.ns(sent_s), load.ns(sent_s + took_s), OK)
     recovery = RecoveryTime.of(liveness.check(load.case()).evidence)
-    assert (recovery.first_after_s, recovery.after_s) == pytest.approx((1, at_most_s), abs=0.2)
+    assert (recovery.first_after_s, recovery.after_s) == pytest.approx((1, 13), abs=0.2)

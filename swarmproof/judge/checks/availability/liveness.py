@@ -23,6 +23,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
+from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
@@ -106,6 +107,7 @@ def assess(case: Case) -> Assessment:
         keeps_dropping=bool(continued_drops(case)),
         users=[impact.users for impact in case.impacts if impact.users],
         faults=faults,
+        slowdowns=[slow for impact in case.impacts for slow in impact.slowdowns.values()],
         is_unplanned=after_s in lengths_s and all(found.after_s != after_s for found in faults),
     )
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
@@ -184,13 +186,24 @@ def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     of_ledgers = [found for found in of_ledgers if not accounting.explanation(_observation_of(found))]
     if not decisive and (first := next((found for found in unserved if not accounting.explanation(found)), None)):
         findings.append(Finding.of(first.kind, UNKNOWN, first.text, first.next_step, subject=first.subject))
+    slowdowns = list(slowdown_findings(case))
+    observations += map(_observation_of, slowdowns)
+    slow = next((found for found in slowdowns if not accounting.explanation(_observation_of(found))), None)
+    if slow:
+        is_down = any(impact.unrecovered for impact in impacts)
+        findings.insert(0 if is_down else len(findings), slow)
+    elif slowdowns and not unrecovered:
+        names = _named([found.subject for found in slowdowns])
+        findings.append(Finding.of(NAME, VALID, f"{names} stayed slow, which is tolerated"))
     # Of equally bad findings, the later one is more specific. The observations report the others.
     headline = min(reversed([*findings, *of_ledgers]), key=lambda found: found.rank)
 
-    requests = [_row(name, outages) for name, outages in sorted(by_name.items())]
+    requests = [_row(name, outages, slowdowns) for name, outages in sorted(by_name.items())]
     brief = longest_outage(impacts, requests) if requests else of_requests.full_text
     if (writes or of_ledgers) and headline.effect != VALID and not decisive:
         brief = headline.full_text
+    if headline is slow:
+        brief = headline.sentence
     evidence = {"bound_s": last.bound_s, "requests": requests, **(writes.evidence if writes else {})}
     if of_ledgers:
         evidence["unrecovered_ledgers"] = [found.subject for found in of_ledgers]
@@ -347,14 +360,17 @@ def _worst(outages: Sequence[Outage]) -> Outage:
     return max(reversed(outages), key=lambda outage: (outage.state is State.FAILS, outage.state is State.OPEN))
 
 
-def _row(name: str, outages: Sequence[Outage]) -> dict[str, Any]:
+def _row(name: str, outages: Sequence[Outage], slowdowns: Sequence[Finding]) -> dict[str, Any]:
+    recovered = {State.WORKS: True, State.FAILS: False}.get(_worst(outages).state)
+    if recovered is not False and (slow := next((found for found in slowdowns if found.subject == name), None)):
+        recovered = False if slow.effect == INVALID else None
     causes = [outage.script_cause.omission.name.lower() for outage in outages if outage.script_cause]
     return {
         "name": name,
         "outage_s": round(max(outage.longest_s for outage in outages), 3),
         "outage_at_least_s": round(max(outage.at_least_s for outage in outages), 3),
         "failed": sum(outage.failed for outage in outages),
-        "recovered": {State.WORKS: True, State.FAILS: False}.get(_worst(outages).state),
+        "recovered": recovered,
         **({"script_omitted": causes[0]} if causes else {}),
     }
 

@@ -412,6 +412,8 @@ def recovery_of(case: Case) -> Recovery:
     unrecovered = [name for impact in impacts for name in impact.unrecovered]
     if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
         return Recovery(None, f": {in_words(unrecovered[0])} had not recovered when the load ended", least_s)
+    if slow := [name for impact in impacts for name in impact.still_slow]:
+        return Recovery(None, f": {in_words(slow[0])} was still slow when the load ended", least_s)
     bounds_s = (recovery_from(impact).after_s for impact in impacts)
     planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
     most_s = max([planned_s, *(one.length_s for one in outages), *(user_s for _, user_s in of_users)])

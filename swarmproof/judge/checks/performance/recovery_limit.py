@@ -4,6 +4,7 @@ from swarmproof.core.message import Message
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, stall_in_recovery, why_script_may_miss
+from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.checks.availability.unserved_users import never_served
 from swarmproof.judge.checks.load.account import classes_of
 from swarmproof.judge.checks.load.nodes import Nodes
@@ -21,7 +22,8 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
     if at_least_s is not None and limit.holds(at_least_s) != holds:
         took = f"at least {at_least_s:.2f}" if at_most_s is None else f"between {at_least_s:.2f} and {at_most_s:.2f}"
         unserved = next(map(Message, filter(None, map(never_served, case.outages.disruptions))), None)
-        why_inexact = unserved or stall_in_recovery(case) or Message("no request shows more")
+        slow = next((Message(found.sentence, found.next_step) for found in slowdown_findings(case)), None)
+        why_inexact = unserved or slow or stall_in_recovery(case) or Message("no request shows more")
         return Result.unknown(limit, why_inexact.with_prefix(f"it took {took} s, and "), at_most_s)
     text = (limit.left if at_most_s is None else limit.show(_as_reported(limit, at_most_s))) + remark
     if not holds:

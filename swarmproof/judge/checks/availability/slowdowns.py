@@ -1,0 +1,71 @@
+"""Requests that worked after a fault, but stayed much slower than before, as findings of the liveness check."""
+
+import math
+from collections.abc import Iterator
+from typing import Final
+
+from swarmproof.core.message import Message
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.outages import how_to_decide, late_recovery
+from swarmproof.judge.finding import Finding
+from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
+from swarmproof.judge.outages.detection import Impact
+from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
+from swarmproof.judge.outages.subjects import in_words
+from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
+from swarmproof.judge.verdict import INVALID, UNKNOWN
+
+_WITHOUT_FAULT: Final = "run the same load without the fault, to see whether it slows down anyway"
+#: The reason for each doubt, and the next step unless that is a longer load.
+_DOUBTS: Final[dict[str, tuple[str, str]]] = {
+    SlowdownDoubt.EARLY_END: ("too little of the load came after the deadline", ""),
+    SlowdownDoubt.FEW_REQUESTS: ("it has too few requests to be sure", "add users, or inject the fault later"),
+    SlowdownDoubt.HIGHER_LOAD: (
+        "the load was higher too",
+        "keep the load level before and after the fault; if the overload is intended, add --tolerate overload",
+    ),
+    SlowdownDoubt.BUSY_MACHINE: ("the generator stalled meanwhile", REPEAT_WITHOUT_STALLS),
+    SlowdownDoubt.UNSENT: ("its requests mostly waited to be sent", "add users or workers, or lower the rate"),
+    SlowdownDoubt.EARLIER_RISE: ("its times were already rising before the fault", _WITHOUT_FAULT),
+    SlowdownDoubt.LATE_BEGIN: ("it had been normal at the deadline", _WITHOUT_FAULT),
+}
+#: A suggested factor leaves room for the differences between runs.
+_MARGIN: Final = 1.5
+
+
+def slowdown_findings(case: Case) -> Iterator[Finding]:
+    """Yield one for each name that is not known to have been normal by a deadline, the worst first."""
+    found = [(slow, impact) for impact in case.impacts for slow in impact.slowdowns.values() if not slow.is_in_time]
+    worst: dict[str, tuple[Slowdown, Impact]] = {}
+    for slow, impact in sorted(found, key=lambda pair: pair[0].severity, reverse=True):
+        worst.setdefault(slow.name, (slow, impact))
+    for name, (slow, impact) in worst.items():
+        kind, effect = (OPEN_SLOWDOWN, UNKNOWN) if slow.doubt else (LASTING_SLOWDOWN, INVALID)
+        message = _describe(case, impact, slow)
+        yield Finding.of(kind, effect, f"{in_words(name)} {message.sentence}", message.next_step, subject=name)
+
+
+def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
+    times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before the fault"
+    if slow.doubt:
+        reason, step = _DOUBTS[slow.doubt]
+        when = "at the end" if slow.after_s is None else "after the deadline"
+        return Message(f"was slow {when} ({times}), but {reason}", step or how_to_decide(case))
+    if slow.after_s is not None:
+        late = late_recovery(impact.begin_s + slow.after_s - impact.healed_s, impact.bound_s)
+        return Message(f"stayed slow ({times}), and {late.sentence}", late.next_step)
+    watched_s = min(case.outages.requests.end_s, impact.next_s) - impact.healed_s
+    text = f"did not recover: still slow {watched_s:.0f} s after the heal ({times})"
+    if slow.is_falling:
+        longer = "run longer" if case.info.ending.cap_s is None else "raise recovery_within_s under [evidence]"
+        step = "its times were falling, as when a backlog drains: add capacity, or let the server refuse excess load"
+        return Message(text, f"{step}; to time the recovery, {longer}")
+    return Message(
+        text,
+        "look for a full queue, retries, or a cache or connection that did not come back; if such times are "
+        f"acceptable, set slowdown_factor = {math.ceil(_MARGIN * slow.slow_s / slow.usual_s)} under [evidence]",
+    )
+
+
+def _time_text(time_s: float) -> str:
+    return f"{time_s:.1f} s" if time_s >= 0.9995 else f"{1000 * time_s:.3g} ms"

@@ -1,0 +1,59 @@
+"""Compares times with those before the faults. In the `Counts` here, `failed` are the times above the bound."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final, NamedTuple
+
+from swarmproof.judge.outages.baseline import LUCK, Counts, chance_of
+from swarmproof.records.run.run_info import RunInfo
+
+#: A time is slow above so many times the earlier median. docs/measurements.md has the runs behind both figures.
+SLOWDOWN_FACTOR: Final = 5.0
+#: A busy machine multiplies a time of a few milliseconds, so a smaller rise is never slow.
+MIN_RISE_S: Final = 0.1
+
+
+def slow_above_s(usual_s: float, info: RunInfo) -> float:
+    """Return the bound for times whose median was `usual_s` before the faults."""
+    return max(usual_s + MIN_RISE_S, usual_s * (info.evidence.slowdown_factor or SLOWDOWN_FACTOR))
+
+
+class SlowStretch(NamedTuple):
+    """Seconds in which most times were slow. It begins and ends with such a second."""
+
+    seconds: list[int]
+    counts: Counts
+    #: How likely so many slow times are if nothing has changed.
+    chance: float
+    #: The next second that has a time; None if the normal times from then on are so few that they may be luck.
+    normal_at: int | None
+
+
+def total(parts: Iterable[Counts]) -> Counts:
+    return Counts(*map(sum, zip(Counts(0, 0), *parts, strict=True)))
+
+
+def excess(counts: Counts, usual: Counts) -> float:
+    """Return a positive number if most of the times that used to be normal are slow."""
+    return counts.share - (1 + usual.share) / 2
+
+
+def slow_stretches(by_second: Mapping[int, Counts], usual: Counts) -> Iterator[SlowStretch]:
+    """Yield the stretches in order. Each second has the same weight, because waiting users send few requests."""
+    seconds, begin = sorted(by_second), 0
+    normal_left = total(by_second.values()).ok
+    while begin < len(seconds):
+        summed, most, stop = 0.0, 0.0, begin + 1
+        for place in range(begin, len(seconds)):
+            summed += excess(by_second[seconds[place]], usual)
+            if summed <= 0:
+                break
+            if summed > most:
+                most, stop = summed, place + 1
+        parts = [by_second[at_s] for at_s in seconds[begin:stop]]
+        normal_left -= sum(part.ok for part in parts)
+        if most:
+            counts, normal_share = total(parts), 1 - sum(part.share for part in parts) / len(parts)
+            has_ended = normal_share**normal_left < LUCK
+            normal_at = seconds[stop] if has_ended else None
+            yield SlowStretch(seconds[begin:stop], counts, chance_of(usual, counts), normal_at)
+        begin = stop

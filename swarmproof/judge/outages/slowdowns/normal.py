@@ -1,0 +1,134 @@
+"""Which response times are normal for a request name. Times are seconds of the monotonic clock."""
+
+import math
+import statistics
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import cache, cached_property
+from typing import Final
+
+from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.checks.performance.limit_names import find_request
+from swarmproof.judge.checks.performance.limits import AFTER, Limit, stored_limits
+from swarmproof.judge.outages.baseline import IN_A_ROW, Counts
+from swarmproof.judge.outages.request_timeline import BASELINE_S
+from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.measurements.bursts import Burst, Ending
+from swarmproof.records.measurements.histogram import Histogram, merge
+from swarmproof.records.measurements.latency import OK
+
+#: The counts of users vary this much in a steady load.
+_SAME_LOAD: Final = 1.1
+
+
+def median_s(times: Histogram) -> float:
+    return times.percentile_us(50) / US_PER_S
+
+
+class Baseline:
+    """The seconds from `first` to before `stop`: the later half of those before the faults, when caches are warm."""
+
+    def __init__(self, requests: Requests, stop: int) -> None:
+        self._load, self.stop = requests.load, stop
+        self.begin = max(int(requests.latency.span().begin_s), min(requests.latency.seconds(), default=stop))
+        warm = math.ceil(requests.warm_s) if requests.warm_s < stop - 1 else 0
+        self.first = min(max((self.begin + stop) // 2, warm), stop - 1)
+        self._rates = [group for group in self._load.profile.groups if group.rate]
+        # A rate adds users when the server is slow, and those are no higher load.
+        paced = {name for group in self._rates for name in group.classes}
+        self._users = [account for name, account in requests.latency.evidence.load.classes.items() if name not in paced]
+        self.load_factor = cache(self._load_factor)
+
+    def _load_factor(self, at_s: int) -> float:
+        """Return by which factor the rate or the users of a second exceed those of the baseline; 1 if they do not."""
+        factor = max(now / (usual or 1) for now, usual in zip(self._levels(at_s), self._usual_levels, strict=True))
+        return factor if factor > _SAME_LOAD else 1.0
+
+    @cached_property
+    def _usual_levels(self) -> list[float]:
+        levels = map(self._levels, interruptible(range(self.first, self.stop)))
+        return list(map(statistics.median_high, zip(*levels, strict=True)))
+
+    def _levels(self, at_s: int) -> tuple[float, float]:
+        elapsed_s = at_s - (self._load.start_ns or 0) / NS_PER_S
+        users = sum(min(account.asked[at_s], account.running[at_s]) for account in self._users)
+        return sum(group.rate_at(elapsed_s) for group in self._rates), users
+
+
+class ResponseTimes:
+    """The times of one name, or of several that differ in ids, beside their baseline."""
+
+    def __init__(self, requests: Requests, names: Sequence[str], baseline: Baseline) -> None:
+        self._requests, self._latency, self._baseline, self.names = requests, requests.latency, baseline, names
+        self.before = self.ended_in(None, baseline.stop)
+        late = self.ended_in(baseline.first, baseline.stop)
+        self.usual_s = median_s(late if late.total >= IN_A_ROW else self.before)
+        self.bound_s = slow_above_s(self.usual_s, requests.info)
+        self._abandoned: list[Burst] = []
+        if any(self._has_long_waits(name) for name in names):  # the rest reads all bursts
+            polls_s = requests.timeline(names, usual_until=baseline.stop).polls_s.values()
+            self.bound_s = max(self.bound_s, self._accepted_s(), *polls_s)
+            bursts = (burst for name in names for burst in interruptible(self._latency.bursts(name)))
+            self._abandoned = [burst for burst in bursts if burst.ending == Ending.ABANDONED]
+        # The earlier half adds evidence, unless it has slow first requests.
+        self.usual = self._counted(self.before)
+        if late.total >= IN_A_ROW and 2 * self._counted(late).share < self.usual.share:
+            self.usual = self._counted(late)
+
+    def ended_in(self, first: int | None, stop: int | None) -> Histogram:
+        return merge([self._latency.waited(name, first, stop) for name in self.names])
+
+    def replies(self, first: int, stop: int) -> dict[int, Counts]:
+        """Count the normal and the slow successes by second. Those that a stall made slow are neither."""
+        found: dict[int, Counts] = {}
+        for name in self.names:
+            for at_s, longest_us, outcomes in interruptible(self._latency.counts_by_second(name, first, stop)):
+                counts = Counts(outcomes[OK], 0)
+                if longest_us > self.bound_s * US_PER_S:
+                    times = self._latency.waited(name, at_s, at_s + 1)
+                    bound_s = self.bound_s * self._baseline.load_factor(at_s)
+                    stalled_s = self._latency.evidence.stalls.delay_s(at_s - longest_us / US_PER_S, at_s + 1)
+                    timeouts = max(times.total - outcomes[OK], 0)
+                    slow = max(times.above((bound_s + stalled_s) * US_PER_S).total - timeouts, 0)
+                    counts = Counts(min(times.not_above(bound_s * US_PER_S).total, outcomes[OK]), slow)
+                if sum(counts) > 0:
+                    found[at_s] = found[at_s].plus(counts) if at_s in found else counts
+        return found
+
+    def unanswered(self, first: int, stop: int) -> Iterator[tuple[int, Counts]]:
+        """Count the requests that were still waiting at the end, by the second in which they became slow."""
+        found = Counter[int]()
+        for burst in self._abandoned:
+            step_s = (burst.last_sent_s - burst.first_sent_s) / max(burst.requests - 1, 1)
+            sent_s = (burst.first_sent_s + number * step_s for number in range(round(burst.requests)))
+            slow_s = (at_s + self.bound_s * self._baseline.load_factor(int(at_s)) for at_s in sent_s)
+            found.update(int(at_s) for at_s in slow_s if first <= at_s < min(stop, burst.last_ended_s))
+        return ((at_s, Counts(0, count)) for at_s, count in found.items())
+
+    def _counted(self, times: Histogram) -> Counts:
+        slow = times.above(self.bound_s * US_PER_S).total
+        return Counts(times.total - slow, slow)
+
+    def _has_long_waits(self, name: str) -> bool:
+        return self._latency.histogram(name).max_us > self.bound_s * US_PER_S
+
+    def _accepted_s(self) -> float:
+        """Return the lowest of the user's limits on these times, if all hold in their last seconds; otherwise 0."""
+        limits = [
+            limit
+            for limit in stored_limits(self._requests.info.all_thresholds)
+            if isinstance(limit, Limit) and limit.bounds_waits and limit.phase in (None, AFTER)
+            if not limit.operation or find_request(self._latency, limit.operation) in self.names
+        ]
+        if not limits:
+            return 0.0
+        seconds = sorted({at_s for name in self.names for at_s in self._latency.seconds(name)})
+        final = self.ended_in(seconds[-BASELINE_S:][0], None)
+        return min(limit.value for limit in limits) if all(_holds(limit, final) for limit in limits) else 0.0
+
+
+def _holds(limit: Limit, times: Histogram) -> bool:
+    mean_us = times.sum_us / max(times.total, 1)
+    return limit.holds((mean_us if limit.metric == "mean" else times.percentile_us(limit.percent or 100)) / US_PER_S)

@@ -1,0 +1,206 @@
+"""Decides, for each request name and for all together, whether its times were normal again after each fault.
+
+Only the seconds between a heal and the next fault count, so a node that stays down by plan may cost any time. Names
+together are counted against their separate bounds, because a script that moves on to slower pages is no slower server.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise, takewhile
+from typing import Final
+
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, Counts
+from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, State
+from swarmproof.judge.outages.periods import MIN_FAILURES
+from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
+from swarmproof.judge.outages.request_timeline import BASELINE_S
+from swarmproof.judge.outages.slowdowns.comparison import SlowStretch, excess, slow_stretches, total
+from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes, median_s
+from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.measurements.histogram import merge
+from swarmproof.records.measurements.latency import SERVICE
+
+#: A slowdown that begins so long after the deadline is not the fault's.
+_UNRELATED_S: Final = 30
+#: Times fall if the median of a slowdown's last third is below this share of the previous third's.
+_FALLING: Final = 0.97
+#: Times rose in the baseline if the median of its later half is so many times that of the earlier.
+_RISING: Final = 1.5
+#: The machine has become busy if the share of time in which the generator is stalled has grown by this much.
+_BUSIER: Final = 0.1
+
+
+def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
+    """Add its `slowdowns` to each impact, whose outages must be known."""
+    baseline = Baseline(requests, impacts[0].first)
+    windows = [_Window(impact, requests, baseline) for impact in impacts]
+    pools = {name: set(members) for name, members in requests.pools().items()}
+    for name, times in interruptible(_timed_subjects(requests, baseline)):
+        is_tolerated = requests.expects_no_recovery(name) or requests.expects_overload(name)
+        for window in windows:
+            window.add_name(name, times, [pool for pool in pools if times.names[0] in pools[pool] and not is_tolerated])
+    for window in windows:
+        window.add_pools()
+    for later, impact in pairwise(reversed(impacts)):
+        _continue_in(later, impact, requests.end_s)
+
+
+def _timed_subjects(requests: Requests, baseline: Baseline) -> Iterator[tuple[str, ResponseTimes]]:
+    evidence = requests.latency.evidence
+    for subject, members in requests.subjects.items():
+        names = [name for name in members if name not in evidence.intervals]  # the server may have less to push
+        if names and (times := ResponseTimes(requests, names, baseline)).usual_s:
+            yield subject, times
+
+
+def _continue_in(later: Impact, impact: Impact, end_s: float) -> None:
+    """A slowdown that lasted until the next fault ends with the recovery from that one."""
+    for name in impact.still_slow:
+        if later.healed_s < end_s and not later.still_slow:
+            normal_s = max([later.healed_s - later.begin_s, *(slow.after_s or 0 for slow in later.slowdowns.values())])
+            impact.slowdowns[name] |= Slowdown(after_s=round(later.begin_s + normal_s - impact.begin_s, 4))
+
+
+@dataclass
+class _Series:
+    """The counts of one name, or of several together, in one window."""
+
+    members: list[ResponseTimes] = field(default_factory=list)
+    by_second: dict[int, Counts] = field(default_factory=dict)
+    slow_replies: int = 0
+
+    def add(self, times: ResponseTimes, replies: dict[int, Counts], unanswered: Iterable[tuple[int, Counts]]) -> None:
+        self.members.append(times)
+        self.slow_replies += sum(counts.failed for counts in replies.values())
+        for at_s, counts in interruptible([*replies.items(), *unanswered]):
+            self.by_second[at_s] = self.by_second[at_s].plus(counts) if at_s in self.by_second else counts
+
+    @property
+    def usual(self) -> Counts:
+        return total(times.usual for times in self.members)
+
+    def median_s(self, seconds: Sequence[int]) -> float:
+        if not seconds:
+            return 0.0
+        return median_s(merge([times.ended_in(seconds[0], seconds[-1] + 1) for times in self.members]))
+
+
+class _Window:
+    """The whole seconds from the heal of one fault to the next fault."""
+
+    def __init__(self, impact: Impact, requests: Requests, baseline: Baseline) -> None:
+        self._impact, self._requests, self._baseline = impact, requests, baseline
+        self._first, self._stop = math.ceil(impact.healed_s), min(impact.stop, math.ceil(requests.end_s))
+        self._pools: dict[str, _Series] = defaultdict(_Series)
+
+    def add_name(self, name: str, times: ResponseTimes, pools: Sequence[str]) -> None:
+        outage = self._impact.outages.get(name)
+        if outage and outage.state is State.FAILS and not outage.has_ended:
+            return  # it is down, which says more
+        replies, unanswered = times.replies(self._first, self._stop), list(times.unanswered(self._first, self._stop))
+        alone = _Series()
+        for series in (alone, *(self._pools[pool] for pool in pools)):
+            series.add(times, replies, unanswered)
+        if found := self._slowdown(name, alone):
+            self._impact.slowdowns[name] = found
+
+    def add_pools(self) -> None:
+        """Add what several names together show, if that is worse than what each of them shows."""
+        slowdowns = self._impact.slowdowns
+        for name, series in self._pools.items():
+            known = [slow for slow in slowdowns.values() if not self._requests.expects_no_recovery(slow.name)]
+            if (found := self._slowdown(name, series)) and all(found.severity > slow.severity for slow in known):
+                slowdowns[name] = found
+
+    def _slowdown(self, name: str, series: _Series) -> Slowdown | None:
+        if series.slow_replies < MIN_FAILURES:  # requests that only hang are an outage
+            return None
+        resumed = min(series.by_second)
+        found = (
+            self._measure(name, series, stretch)
+            for stretch in interruptible(slow_stretches(series.by_second, series.usual))
+            if self._follows_fault(stretch, resumed) and self._is_unusual(series, stretch)
+        )
+        return max(found, key=lambda slow: (slow.severity, slow.at_least_s), default=None)
+
+    def _follows_fault(self, stretch: SlowStretch, resumed: int) -> bool:
+        first, last, deadline_s = stretch.seconds[0], stretch.seconds[-1], self._impact.deadline_s
+        if first < resumed + RELAPSE_S:
+            return last > first  # one slow second has only the requests that the outage held
+        if stretch.normal_at is None:
+            return last - first >= RELAPSE_S and first < deadline_s + _UNRELATED_S
+        return last - first >= RECOVERY_BOUND_S and first < deadline_s  # a shorter one can come at any time
+
+    def _is_unusual(self, series: _Series, stretch: SlowStretch) -> bool:
+        # A rare name has too few requests for the test.
+        is_always_slow = not (series.usual.failed or any(counts.ok for counts in series.by_second.values()))
+        return is_always_slow or stretch.chance * len(self._requests.subjects) < LUCK
+
+    def _measure(self, name: str, series: _Series, stretch: SlowStretch) -> Slowdown:
+        impact, seconds, normal_at = self._impact, stretch.seconds, stretch.normal_at
+        last, third = seconds[-1], max(len(seconds) // 3, 1)
+        is_retired = last < impact.deadline_s and self._stop - last > max(last - self._first, BASELINE_S)
+        if is_retired and (normal_at is None or normal_at > impact.deadline_s):  # such as the logins after a restart
+            normal_at = last
+        if normal_at and series.by_second[normal_at].failed:  # it ended within that second
+            normal_at += 1
+        slow_s = series.median_s(seconds if normal_at else seconds[-BASELINE_S:]) or series.median_s(seconds)
+        doubt = self._doubt(series, stretch, slow_s)
+        # The requests that were sent in its last moments may have been normal.
+        proven_s = last - min(times.bound_s for times in series.members)
+        is_cut_short = normal_at is None and impact.next_s == math.inf
+        is_late = proven_s > impact.deadline_s
+        members = series.members
+        return Slowdown(
+            name=name,
+            fault=impact.fault.id,
+            usual_s=median_s(merge([times.before for times in members])) if members[1:] else members[0].usual_s,
+            slow_s=slow_s,
+            at_least_s=0.0 if doubt else round(max(proven_s - impact.begin_s, 0), 4),
+            after_s=None if normal_at is None else round(normal_at - impact.begin_s, 4),
+            is_in_time=not (is_late or is_cut_short),
+            doubt=doubt or ("" if is_late else SlowdownDoubt.EARLY_END if is_cut_short else ""),
+            is_falling=series.median_s(seconds[-third:]) < _FALLING * series.median_s(seconds[-2 * third : -third]),
+        )
+
+    def _doubt(self, series: _Series, stretch: SlowStretch, slow_s: float) -> str:
+        """Return the `SlowdownDoubt` about its cause; "" if there is none."""
+        first, stop, latency = stretch.seconds[0], stretch.seconds[-1] + 1, self._requests.latency
+        names = (name for times in series.members for name in times.names)
+        served_s = median_s(merge([latency.histogram(name, SERVICE, first, stop) for name in names]))
+        if self._needs_higher_load(series, stretch):
+            return SlowdownDoubt.HIGHER_LOAD
+        if self._may_be_machine(first, stop, slow_s):
+            return SlowdownDoubt.BUSY_MACHINE
+        if served_s <= min(slow_s / 2, *(times.bound_s for times in series.members)):
+            return SlowdownDoubt.UNSENT
+        if 2 * self._trend_s(series, stop) > slow_s:
+            return SlowdownDoubt.EARLIER_RISE
+        if first > max(self._impact.deadline_s, min(series.by_second)):
+            return SlowdownDoubt.LATE_BEGIN
+        return SlowdownDoubt.FEW_REQUESTS if stretch.chance * len(self._requests.subjects) >= BY_CHANCE else ""
+
+    def _needs_higher_load(self, series: _Series, stretch: SlowStretch) -> bool:
+        """Whether the load rose, and the seconds before that do not show a missed deadline."""
+        same = list(takewhile(lambda at_s: self._baseline.load_factor(at_s) == 1, stretch.seconds))
+        late = [series.by_second[at_s] for at_s in same if at_s > self._impact.deadline_s]
+        return same != stretch.seconds and (len(late) < RELAPSE_S or excess(total(late), series.usual) <= 0)
+
+    def _may_be_machine(self, first: int, stop: int, slow_s: float) -> bool:
+        stalls, baseline = self._requests.latency.evidence.stalls, self._baseline
+        usual_share = stalls.total_s(baseline.first, baseline.stop) / (baseline.stop - baseline.first)
+        # What became due in a stall arrives at once, and a nearly full server keeps that backlog.
+        began_with_stall = any(2 * stall.longest_s > slow_s for stall in stalls.long(first - 1, first + 1))
+        return began_with_stall or stalls.total_s(first, stop) / (stop - first) > usual_share + _BUSIER
+
+    def _trend_s(self, series: _Series, at_s: int) -> float:
+        """Return where a rise in the baseline would have led, as that of a growing list does; 0 without one."""
+        begin, middle, stop = self._baseline.begin, self._baseline.first, self._baseline.stop
+        early_s, late_s = series.median_s(range(begin, middle)), series.median_s(range(middle, stop))
+        if not 0 < _RISING * early_s < late_s:
+            return 0.0
+        return late_s + (late_s - early_s) * (2 * at_s - middle - stop) / (stop - begin)
