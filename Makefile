@@ -137,7 +137,7 @@ SOAK_rollout = .ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/
 SOAK_search = $(BIN)/python -m tests.running.search.soak
 SOAK_planted = $(BIN)/python -m tests.ground_truth.planted.sweep
 SOAK_clauses = $(BIN)/python -m tests.ground_truth.clauses $(CLAUSES)
-SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy
+SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy $(OPTIONS)
 # Only for the former target `soak-variants`, whose cases are now in these jobs.
 SOAK_variants = $(BIN)/python -m pytest -q -n $(JOBS) --paced --job extended --job soak
 
