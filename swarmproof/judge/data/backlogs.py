@@ -10,6 +10,7 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.deadline import Deadline, deadlines_of
 from swarmproof.judge.outages.ending import MAX_CLOSING_S
+from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
 from swarmproof.records.histories.ledgers import Delay
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import RunInfo
@@ -58,7 +59,7 @@ class Backlog:
     def __init__(
         self, recorded: Sequence[Sequence[int]], allowed_s: float | None, info: RunInfo, faults: Sequence[FaultPeriod]
     ) -> None:
-        delays, factor = [Delay(*fields) for fields in recorded], 5
+        delays = [Delay(*fields) for fields in recorded]
         self._deadlines = deadlines_of(info, faults)
         self._is_deadline_stated = info.evidence.recovery_within_s is not None
         self._allowed_s = math.inf if allowed_s is None else allowed_s
@@ -67,7 +68,7 @@ class Backlog:
         self.since_fault = delays[len(self._before) :]
         self._normal_s = self._allowed_s
         if usual_s := [delay.seconds for delay in self._before]:
-            self._normal_s = max(min(factor * median(usual_s), self._allowed_s), max(usual_s) + RESOLUTION_S)
+            self._normal_s = max(min(slow_above_s(median(usual_s), info), self._allowed_s), max(usual_s) + RESOLUTION_S)
         runs = groupby(self.since_fault, key=lambda delay: delay.seconds > self._normal_s)
         #: The successive measurements of each backlog.
         self.periods = list(filter(self._is_backlog, (list(run) for is_high, run in runs if is_high)))

@@ -73,6 +73,8 @@ def test_a_backlog_that_stays_is_no_recovery_and_no_loss(tmp_path, options):
     result = run_shop(tmp_path, "-t", "32s", "--threshold=recovery < 15s", **options)
     assert outcome(result) == (1, "yes", "no")
     assert result.check("backlog mails")["evidence"]["backlog"]["after_s"] == pytest.approx(10, abs=3)
+    assert result.check("thresholds")["evidence"]["results"][0]["holds"] is False
+    assert result.fields.ledgers["mails"].lost == 0
 
 
 @pytest.mark.further

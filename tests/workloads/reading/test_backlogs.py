@@ -9,6 +9,8 @@ from swarmproof.faults.scheduling.engine import FaultProgress
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import backlogs
 from swarmproof.judge.checks.availability.outages import Recovery
+from swarmproof.judge.checks.performance import recovery_limit
+from swarmproof.judge.checks.performance.limits import stored_limits
 from swarmproof.judge.data.backlogs import Backlog, Course
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
 from swarmproof.records.histories.event_tail import EventTail
@@ -128,6 +130,22 @@ def test_the_timeline_gets_a_noticeable_delay(tmp_path, delay_s, charted):
     shop.judge()
     found = delay_series(read_contents(shop.run).stored)
     assert [(line["name"], line["delay_s"][-1], line["normal_s"]) for line in found] == charted
+
+
+def test_run_plan_does_not_count_a_backlog_as_lost(tmp_path):
+    assert stored(tmp_path, series(paused(0)), late_s=50).ledgers()["mails"].lost == 0
+
+
+def test_a_recovery_limit_is_missed_across_a_backlog(tmp_path, monkeypatch):
+    monkeypatch.setattr(recovery_limit, "recovery_of", lambda _: Recovery(0, "", 0))
+    case = Case.of_run(stored(tmp_path, series(paused(0))).run)
+    (limit,) = stored_limits(["recovery < 15s"])
+    assert recovery_limit.evaluate_recovery(case, limit, set()).holds is False
+
+
+def test_a_plan_can_set_the_factor():
+    info = RunInfo.from_json({"evidence": {"slowdown_factor": 1.2}})
+    assert Backlog(series(step(6, 9)), 60, info, [FaultPeriod.of(PAUSE)]).course is Course.STAYS
 
 
 def test_without_a_baseline_or_within_nothing_is_claimed(tmp_path):

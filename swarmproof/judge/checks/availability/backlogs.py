@@ -71,14 +71,15 @@ def with_catching_up(case: Case, recovery: Recovery) -> Recovery:
 
 def without_backlog(case: Case, check: Assessment) -> Assessment:
     """Entries that are late because of a fault's backlog concern the recovery, and not whether the data was kept."""
-    observations = []
-    for found in check.observations:
-        backlog = backlogs_of(case).get(found.subject) if found.kind == LATE_ENTRIES else None
-        if not (backlog and backlog.covers(found.from_ns or 0)) or Accounting(case).explanation(found):
-            observations.append(found)
-        elif backlog.course not in (Course.STAYS, Course.LATE):  # otherwise `assess` reports it
-            observations.append(replace(found, kind=LATE_RECOVERY, next_step="raise within=, or add --tolerate late"))
-    return replace(check, observations=tuple(observations))
+    late = next((found for found in check.observations if found.kind == LATE_ENTRIES), None)
+    if not (late and (backlog := backlogs_of(case).get(late.subject)) and backlog.covers(late.from_ns or 0)):
+        return check
+    observations = [found for found in check.observations if found is not late]
+    is_reported = backlog.course in (Course.STAYS, Course.LATE)  # by `assess`
+    if not (is_reported or Accounting(case).explanation(late)):
+        observations.append(replace(late, kind=LATE_RECOVERY, next_step="raise within=, or add --tolerate late"))
+    evidence = {name: value for name, value in check.evidence.items() if name != "late"}  # `run_plan` adds it to `lost`
+    return replace(check, observations=tuple(observations), evidence=evidence)
 
 
 def _observation(case: Case, name: str, backlog: Backlog) -> Observation:

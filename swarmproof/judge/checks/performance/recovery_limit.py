@@ -2,6 +2,7 @@
 
 from swarmproof.core.message import Message
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.backlogs import with_catching_up
 from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.outages import doubts_of, recovery_of, stall_in_recovery, why_script_may_miss
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
@@ -15,7 +16,7 @@ from swarmproof.judge.observations.accounting import Accounting
 
 def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None]) -> Result:
     """A limit is decided only if both bounds of the recovery time agree, and no unmeasured outage could miss it."""
-    at_most_s, remark, at_least_s = recovery_of(case)
+    at_most_s, remark, at_least_s = with_catching_up(case, recovery_of(case))
     holds = at_most_s is not None and limit.holds(at_most_s)
     if not holds and limit.is_upper and (omission := why_script_may_miss(case, limit.holds)):
         return Result.unknown(limit, omission, at_most_s)
