@@ -139,7 +139,7 @@ def test_run_plan_does_not_count_a_backlog_as_lost(tmp_path):
 def test_a_recovery_limit_is_missed_across_a_backlog(tmp_path, monkeypatch):
     monkeypatch.setattr(recovery_limit, "recovery_of", lambda _: Recovery(0, "", 0))
     case = Case.of_run(stored(tmp_path, series(paused(0))).run)
-    (limit,) = stored_limits(["recovery < 15s"])
+    (limit,) = stored_limits({"recovery": "< 15s"})
     assert recovery_limit.evaluate_recovery(case, limit, set()).holds is False
 
 
