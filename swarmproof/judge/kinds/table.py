@@ -620,8 +620,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "The records lack a failed task's reason, a task's end or a request's outcome",
         effect=UNKNOWN,
-        remedy="if the script replaces Locust's task loop or listeners, let them see each exception and request; "
-        "otherwise report it as a bug of swarmproof",
+        remedy="unless the script hides exceptions or requests from Locust's events, report it as a bug of swarmproof",
     ),
     load.CUT_RESPONSE: Kind(
         REPLIES,
