@@ -122,14 +122,14 @@ class Trial:
             signs = {name}
             if name not in profiled:  # it is newer than the profiles, so its neighbours choose the tests
                 of_file = {other for other in profiled if other.startswith(f"{clause.path}|")}
-                signs |= {other for other in of_file if f"|{clause.function}|" in other} or of_file or profiled
+                signs |= {other for other in of_file if f"|{clause.function}|" in other} or of_file
             # The cases of one test are alike, so each further one counts as more expensive.
             cases, costs = Counter(), {}
             for test in tests:
                 if not signs.isdisjoint(profiles[test][2]):
                     cases[function := test.partition("[")[0]] += 1
                     costs[test] = self._cpu_s(test) * (1 if "test_corpus" in function else cases[function])
-            self.candidates[name] = sorted(costs, key=costs.get)
+            self.candidates[name] = sorted(costs, key=lambda test: (name not in profiles[test][2], costs[test]))
 
     def _run(self, plan: dict[str, list[str]]) -> None:
         """Run each test without each of its clauses."""
