@@ -274,7 +274,7 @@ class Case:
         is_old = self.latency is not None and not self.latency.has_bursts
         if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
-        return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults, history)
+        return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults_and_spikes, history)
 
     @cached_property
     def faults_and_spikes(self) -> list[FaultRecord]:

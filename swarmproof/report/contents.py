@@ -20,7 +20,7 @@ from swarmproof.records.measurements.evidence import UNREPORTED
 from swarmproof.records.measurements.latency import FAILED, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import Violation, read_violations
-from swarmproof.records.run.faults import FaultRecord, read_faults
+from swarmproof.records.run.faults import FaultRecord, read_faults_and_spikes
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED
@@ -224,7 +224,7 @@ def read_contents(
     else:
         contents.use_verdict(verdict)
 
-    contents.faults = _read(contents, "faults", lambda: read_faults(run), [])
+    contents.faults = _read(contents, "faults", lambda: read_faults_and_spikes(run), [])
     _end_exited_instances(contents)
     loader = loader or LatencyLoader()
     contents.latency = _read(contents, "latencies", lambda: loader.load(run), LatencyStore())

@@ -46,6 +46,7 @@ _HAPPENED = {
     "bit-flip": "a bit flipped in the log of {who}",
     "mode": "{who} switched to {how}",
     "command": "{how} run against {who}",
+    "spike": "a spike of the load began",
     "rpc-errors": "RPC errors injected on {who}",
 }
 

@@ -17,6 +17,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages import figures
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.charts import PERIODS, periods_cell
+from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
@@ -25,6 +26,7 @@ from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
 from swarmproof.judge.outages.recovery_times import attributed_from, for_clients
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.loads.spikes import can_have_spikes, with_spikes
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -75,11 +77,16 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
     Return {"first_ack_s": {"min", "median", "max", "count"}, ...}, or {} if no fault took effect.
     Errors: HistoryError; RunDirectoryError when the latencies are damaged.
     """
-    faults = [fault for fault in read_faults(run) if fault.took_effect]
-    if not faults:
+    faults, facts = read_faults(run), _facts_of(run)
+    info = RunInfo.from_json(facts)
+    if not (any(fault.took_effect for fault in faults) or can_have_spikes(info.load)):
         return {}
-    history, facts, latency = UserHistory.read(run), _facts_of(run), (loader or LatencyLoader()).load(run)
-    impacts = Outages(Requests(latency, RunInfo.from_json(facts)), faults, history).impacts
+    latency = (loader or LatencyLoader()).load(run)
+    faults = with_spikes(faults, info.load, latency, recovery_deadline(info).within_s)
+    if not any(fault.took_effect for fault in faults):
+        return {}
+    history = UserHistory.read(run)
+    impacts = Outages(Requests(latency, info), faults, history).impacts
     clients = Clients(facts, latency.operations())
     direct = [for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []

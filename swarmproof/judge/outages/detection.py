@@ -19,7 +19,7 @@ from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd
 
 #: Trouble that begins only after the deadline must last this long, and to the end, to count as a relapse.
@@ -33,7 +33,8 @@ IN_FLIGHT_S: Final = 0.25
 
 #: The kinds of fault that take several nodes down in turn.
 ROLLING: Final = "rolling-kill"
-IN_TURN: Final = (ROLLING, "rolling-restart", "restart")
+#: So is a spike, which may overload the server at any moment.
+IN_TURN: Final = (ROLLING, "rolling-restart", "restart", SPIKE)
 
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 

@@ -8,7 +8,7 @@ from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, RecoveryTime, UserRecovery, seconds_text
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.wording import node, recovered_words, recovery_of_fault, what_happened, why_imprecise
@@ -175,6 +175,10 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
     is_simple = len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy
     if is_simple:
         story = f"{node(first.chosen) or first.target} was {_DONE[first.kind]} {_times(len(faults))}"
+    elif kinds == [SPIKE]:
+        story = f"the load spiked {_times(len(faults))}"
+    elif spikes := sum(fault.is_scheduled_load for fault in faults):
+        story = f"the run had {some(len(faults) - spikes, 'fault')} and {some(spikes, 'spike')}"
     elif faults[1:]:
         story = f"{some(len(faults), 'fault')} were injected ({name_some(kinds)})"
     elif first.deploy and first.deploy.changes:

@@ -252,6 +252,8 @@ def _deadlines_without_load(case: Case) -> Iterator[Observation]:
     """Yield the faults after which the schedules asked for too little to test the recovery."""
     requests = case.outages.requests
     for impact in case.impacts:
+        if impact.fault.is_scheduled_load:  # its stages need not last until a deadline if the requests work
+            continue
         is_healed = impact.healed_s < requests.end_s
         deadline_s = impact.deadline_s if is_healed else impact.injected_s + impact.bound_s
         if case.info.load.ended_by_schedules and requests.end_s < deadline_s < impact.next_s:

@@ -71,7 +71,9 @@ def of_impacts(case: Case) -> Iterator[Observation]:
             begin_s = outage.periods[0][0] if outage.periods else impact.begin_s
             end_s = max(outage.end_s, begin_s)
             if outage.state in (State.FAILS, State.OPEN):
-                kind = _UNRECOVERED[outage.state is State.FAILS, outage.has_resumed]
+                # `overload` tolerates these kinds, and with them a collapse under a scheduled spike.
+                may_be_overload = outage.has_resumed or impact.fault.is_scheduled_load
+                kind = _UNRECOVERED[outage.state is State.FAILS, may_be_overload]
                 why = why_unrecovered(case, impact, outage)
                 found = Observation(
                     kind, name, f"{in_words(name)} {why.sentence}", _ns(begin_s), _ns(end_s), next_step=why.next_step
@@ -202,7 +204,7 @@ def _run_until(case: Case, at_s: float) -> str:
         return f"let the load last {seconds} s, with longer stages or more iterations"
     if load.has_shape or (load.stages_s and not load.profile.class_groups):
         return f"let the {'load shape' if load.has_shape else 'stages of the rate'} last {seconds} s"
-    return f"use -t {seconds}s" + ", or leave out the run time" * bool(case.impacts)
+    return f"use -t {seconds}s" + ", or leave out the run time" * bool(case.fault_periods)
 
 
 def _rounded_up(seconds: float) -> int:

@@ -25,6 +25,8 @@ SPIKE_FACTOR: Final = 3
 #: backlog could ever shrink. Their rate is lowered so far that a spike reaches half of it.
 _BUSY_SHARE: Final = 0.5
 _BUSY_SHARE_WITHOUT_THINK_TIME: Final = 0.1
+#: With fewer, a hiccup of some milliseconds would occupy all of them.
+_MIN_USERS: Final = 50
 #: The other classes get enough users to keep their rate while each task waits for so long.
 _LONGEST_WAIT_S: Final = 15
 
@@ -115,5 +117,5 @@ def _rate_of(account: ClassAccount, users: int, latency: LatencyStore) -> tuple[
         if (times := latency.histogram(name)).total
     )
     if in_requests_s > user_s * (_BUSY_SHARE if account.think_s else _BUSY_SHARE_WITHOUT_THINK_TIME):
-        return rate / (2 * SPIKE_FACTOR), SPIKE_FACTOR * users
+        return rate / (2 * SPIKE_FACTOR), max(SPIKE_FACTOR * users, _MIN_USERS)
     return rate, max(SPIKE_FACTOR * users, min(math.ceil(SPIKE_FACTOR * rate * _LONGEST_WAIT_S), DEFAULT_MAX_USERS))
