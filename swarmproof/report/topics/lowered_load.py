@@ -30,7 +30,7 @@ def lowered_load_text(faults: Sequence[FaultRecord], load: LoadInfo, latency: La
 
 
 def noun_for(faults: Sequence[FaultRecord]) -> str:
-    return "spike" if all(fault.is_scheduled_load for fault in faults) else "fault"
+    return "spike" if faults and all(fault.is_scheduled_load for fault in faults) else "fault"
 
 
 def lowest_share_sent(faults: Sequence[FaultRecord], load: LoadInfo, latency: LatencyStore) -> float | None:
