@@ -117,6 +117,10 @@ FEATURES = {
     "Locust's HTTP users, outages, recovery": both(
         "ground_truth/shapes/test_runs.py::test_a_sample_agrees_with_the_servers_log"
     ),
+    "requests that stay slow": (
+        "judge/outages/slowdowns/test_runs.py::test_the_verdict_agrees_with_the_log[healthy]",
+        "judge/outages/slowdowns/test_runs.py::test_the_verdict_agrees_with_the_log[slow]",
+    ),
     "the users' recovery": both(
         "ground_truth/outages/test_listeners.py::test_the_users_that_get_pushes_again_are_those_in_the_log"
     ),

@@ -377,6 +377,7 @@ def test_every_option_of_a_command_matters(command, given):
     [
         {"evidence": {"recovery_within": 3}},
         {"evidence": {"recovery_within_s": -3}},
+        {"evidence": {"slowdown_factor": 1}},
         {"load": LOAD | {"options": {"users": 3}}},
         {"load": LOAD | {"options": {"run-time": "3s"}}},
         {"load": LOAD | {"options": {"arrivals": "poisson"}}},

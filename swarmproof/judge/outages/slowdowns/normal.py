@@ -11,7 +11,7 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.limit_names import find_request
 from swarmproof.judge.checks.performance.limits import AFTER, Limit, stored_limits
-from swarmproof.judge.outages.baseline import IN_A_ROW, Counts
+from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, Counts, chance_of
 from swarmproof.judge.outages.request_timeline import BASELINE_S
 from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
 from swarmproof.judge.outages.subjects import Requests
@@ -63,7 +63,7 @@ class ResponseTimes:
     def __init__(self, requests: Requests, names: Sequence[str], baseline: Baseline) -> None:
         self._requests, self._latency, self._baseline, self.names = requests, requests.latency, baseline, names
         self.before = self.ended_in(None, baseline.stop)
-        late = self.ended_in(baseline.first, baseline.stop)
+        late = self._when_warm()
         self.usual_s = median_s(late if late.total >= IN_A_ROW else self.before)
         self.bound_s = slow_above_s(self.usual_s, requests.info)
         self._abandoned: list[Burst] = []
@@ -72,16 +72,16 @@ class ResponseTimes:
             self.bound_s = max(self.bound_s, self._accepted_s(), *polls_s)
             bursts = (burst for name in names for burst in interruptible(self._latency.bursts(name)))
             self._abandoned = [burst for burst in bursts if burst.ending == Ending.ABANDONED]
-        # The earlier half adds evidence, unless it has slow first requests.
-        self.usual = self._counted(self.before)
-        if late.total >= IN_A_ROW and 2 * self._counted(late).share < self.usual.share:
-            self.usual = self._counted(late)
+        # The first requests add evidence, unless they were slow.
+        self.usual, warm = _counted(self.before, self.bound_s), _counted(late, self.bound_s)
+        if late.total >= IN_A_ROW and 2 * warm.share < self.usual.share:
+            self.usual = warm
 
     def ended_in(self, first: int | None, stop: int | None) -> Histogram:
         return merge([self._latency.waited(name, first, stop) for name in self.names])
 
     def replies(self, first: int, stop: int) -> dict[int, Counts]:
-        """Count the normal and the slow successes by second. Those that a stall made slow are neither."""
+        """Count the normal and the slow successes by second. Those that a long stall made slow are neither."""
         found: dict[int, Counts] = {}
         for name in self.names:
             for at_s, longest_us, outcomes in interruptible(self._latency.counts_by_second(name, first, stop)):
@@ -89,7 +89,8 @@ class ResponseTimes:
                 if longest_us > self.bound_s * US_PER_S:
                     times = self._latency.waited(name, at_s, at_s + 1)
                     bound_s = self.bound_s * self._baseline.load_factor(at_s)
-                    stalled_s = self._latency.evidence.stalls.delay_s(at_s - longest_us / US_PER_S, at_s + 1)
+                    stalls = self._latency.evidence.stalls.long(at_s - longest_us / US_PER_S, at_s + 1)
+                    stalled_s = sum(stall.longest_s for stall in stalls)
                     timeouts = max(times.total - outcomes[OK], 0)
                     slow = max(times.above((bound_s + stalled_s) * US_PER_S).total - timeouts, 0)
                     counts = Counts(min(times.not_above(bound_s * US_PER_S).total, outcomes[OK]), slow)
@@ -107,9 +108,13 @@ class ResponseTimes:
             found.update(int(at_s) for at_s in slow_s if first <= at_s < min(stop, burst.last_ended_s))
         return ((at_s, Counts(0, count)) for at_s, count in found.items())
 
-    def _counted(self, times: Histogram) -> Counts:
-        slow = times.above(self.bound_s * US_PER_S).total
-        return Counts(times.total - slow, slow)
+    def _when_warm(self) -> Histogram:
+        """Return the times of the baseline, without its earlier half if slow first requests reach into that."""
+        first, stop = self._baseline.first, self._baseline.stop
+        earlier, later = self.ended_in(first, (first + stop) // 2), self.ended_in((first + stop) // 2, stop)
+        bound_s = slow_above_s(median_s(later), self._requests.info)
+        was_cold = chance_of(_counted(later, bound_s), _counted(earlier, bound_s)) < BY_CHANCE
+        return later if was_cold else merge([earlier, later])
 
     def _has_long_waits(self, name: str) -> bool:
         return self._latency.histogram(name).max_us > self.bound_s * US_PER_S
@@ -127,6 +132,11 @@ class ResponseTimes:
         seconds = sorted({at_s for name in self.names for at_s in self._latency.seconds(name)})
         final = self.ended_in(seconds[-BASELINE_S:][0], None)
         return min(limit.value for limit in limits) if all(_holds(limit, final) for limit in limits) else 0.0
+
+
+def _counted(times: Histogram, bound_s: float) -> Counts:
+    slow = times.above(bound_s * US_PER_S).total
+    return Counts(times.total - slow, slow)
 
 
 def _holds(limit: Limit, times: Histogram) -> bool:

@@ -40,13 +40,18 @@ def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
     windows = [_Window(impact, requests, baseline) for impact in impacts]
     pools = {name: set(members) for name, members in requests.pools().items()}
     for name, times in interruptible(_timed_subjects(requests, baseline)):
-        is_tolerated = requests.expects_no_recovery(name) or requests.expects_overload(name)
+        shared = [pool for pool in pools if times.names[0] in pools[pool] and not is_tolerated(name, requests)]
         for window in windows:
-            window.add_name(name, times, [pool for pool in pools if times.names[0] in pools[pool] and not is_tolerated])
+            window.add_name(name, times, shared)
     for window in windows:
         window.add_pools()
     for later, impact in pairwise(reversed(impacts)):
         _continue_in(later, impact, requests.end_s)
+
+
+def is_tolerated(name: str, requests: Requests) -> bool:
+    """Whether the user accepts that this name stays slow."""
+    return requests.expects_no_recovery(name) or requests.expects_overload(name)
 
 
 def _timed_subjects(requests: Requests, baseline: Baseline) -> Iterator[tuple[str, ResponseTimes]]:
@@ -112,7 +117,7 @@ class _Window:
         """Add what several names together show, if that is worse than what each of them shows."""
         slowdowns = self._impact.slowdowns
         for name, series in self._pools.items():
-            known = [slow for slow in slowdowns.values() if not self._requests.expects_no_recovery(slow.name)]
+            known = [slow for slow in slowdowns.values() if not is_tolerated(slow.name, self._requests)]
             if (found := self._slowdown(name, series)) and all(found.severity > slow.severity for slow in known):
                 slowdowns[name] = found
 
@@ -172,11 +177,12 @@ class _Window:
         first, stop, latency = stretch.seconds[0], stretch.seconds[-1] + 1, self._requests.latency
         names = (name for times in series.members for name in times.names)
         served_s = median_s(merge([latency.histogram(name, SERVICE, first, stop) for name in names]))
+        bound_s = min(times.bound_s for times in series.members)
         if self._needs_higher_load(series, stretch):
             return SlowdownDoubt.HIGHER_LOAD
-        if self._may_be_machine(first, stop, slow_s):
+        if self._may_be_machine(first, stop, slow_s, bound_s):
             return SlowdownDoubt.BUSY_MACHINE
-        if served_s <= min(slow_s / 2, *(times.bound_s for times in series.members)):
+        if served_s <= min(slow_s / 2, bound_s):
             return SlowdownDoubt.UNSENT
         if 2 * self._trend_s(series, stop) > slow_s:
             return SlowdownDoubt.EARLIER_RISE
@@ -190,12 +196,15 @@ class _Window:
         late = [series.by_second[at_s] for at_s in same if at_s > self._impact.deadline_s]
         return same != stretch.seconds and (len(late) < RELAPSE_S or excess(total(late), series.usual) <= 0)
 
-    def _may_be_machine(self, first: int, stop: int, slow_s: float) -> bool:
+    def _may_be_machine(self, first: int, stop: int, slow_s: float, bound_s: float) -> bool:
         stalls, baseline = self._requests.latency.evidence.stalls, self._baseline
         usual_share = stalls.total_s(baseline.first, baseline.stop) / (baseline.stop - baseline.first)
         # What became due in a stall arrives at once, and a nearly full server keeps that backlog.
-        began_with_stall = any(2 * stall.longest_s > slow_s for stall in stalls.long(first - 1, first + 1))
-        return began_with_stall or stalls.total_s(first, stop) / (stop - first) > usual_share + _BUSIER
+        at_begin = stalls.long(first - 1 - slow_s, first + 1)
+        began_with_stall = any(2 * stall.longest_s > slow_s for stall in at_begin)
+        share = stalls.total_s(first, stop) / (stop - first)
+        is_normal_without_stalls = slow_s * (1 - share) <= bound_s < slow_s
+        return began_with_stall or is_normal_without_stalls or share > usual_share + _BUSIER
 
     def _trend_s(self, series: _Series, at_s: int) -> float:
         """Return where a rise in the baseline would have led, as that of a growing list does; 0 without one."""

@@ -1,0 +1,248 @@
+"""Simulated servers that are slow after a fault from 10 s to 12 s, so the deadline is at 22 s."""
+
+import math
+
+import pytest
+
+from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S, Wait, awaited
+from swarmproof.judge.outages.recovery import RecoveryTime, Slowdown
+from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
+from swarmproof.judge.outages.subjects import RARE_NAMES
+from swarmproof.report.changes.table import change_table
+from tests.ground_truth.simulator.play import Run, play
+from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.ground_truth.simulator.world import checked
+
+USERS = Load(users=10, names=(READ,))
+RATE = Load(rate="10", users=100, names=(READ,))
+BOTH = USERS._replace(names=(READ, WRITE))
+PAUSE = Fault(10, 12, "pause")
+#: It can serve 11 requests a second.
+NEARLY_FULL = Server(takes_s=1 / 11, spread=0, workers=1)
+
+
+def slow(begin_s=10.0, end_s=math.inf, delay_s=0.2, **more) -> Harm:
+    return Harm(Effect.SLOW, begin_s, end_s, delay_s=delay_s, **more)
+
+
+def played(*harms: Harm, load: Load = USERS, **more) -> Run:
+    return play(Scenario((load,), faults=(PAUSE,), harms=harms, run_time_s=35)._replace(**more))
+
+
+def slowdowns(run: Run) -> list[Slowdown]:
+    return list(RecoveryTime.of(run.check.evidence).slowdowns)
+
+
+def case(name: str, *harms: Harm, **more):
+    return pytest.param(harms, more, id=name)
+
+
+@pytest.mark.parametrize(
+    ("harms", "more"),
+    [
+        case("fixed users", slow()),
+        case("a rate, which adds users", slow(delay_s=0.6), load=RATE),
+        case("one of two names", slow(names=WRITE), load=BOTH),
+        case("most requests", slow(share=0.8)),
+        case("slow first requests", slow(0, 6.5), slow()),
+        case("a long warm-up", slow(0, 17.5), slow(20), warm_up_s=18, faults=(Fault(20, 21),), load=RATE),
+        case("from shortly before the deadline", slow(18)),
+        case("the load rises only later", slow(delay_s=0.4), load=USERS._replace(stages="10 for 29s, 15")),
+        case("a limit that is missed", slow(), limits=("p50<1s", "max<220ms")),
+        case("a limit on another name", slow(names=WRITE), load=BOTH, limits=("p95{GET /}<1s",)),
+        case("a limit during faults", slow(), limits=("p95 during faults<1s",)),
+        case("a limit on the rate", slow(), limits=("rate<100",)),
+        case("another name is tolerated", slow(), load=BOTH, tolerate=("unrecovered{GET /}",)),
+        case("a brief stall", slow(), stalls=((25, 25.5),)),
+        case("slow first requests of many users", slow(0, 5), slow(share=0.7), load=RATE._replace(rate="40 for 5s, 9")),
+        case("a slow tail before", slow(0, 10, share=0.1), slow(), load=USERS._replace(users=2, think_s=(1.2, 1.2))),
+        case("a warm-up that outlasts the fault", slow(0, 6.5), slow(), warm_up_s=15, load=USERS._replace(users=4)),
+        case("one more user of twenty", slow(), load=USERS._replace(stages="20 for 11s, 21")),
+        case("a small rise before", slow(5, 10, 0.008), slow()),
+        case("a slight rise before", slow(5, 10, 0.03), slow(delay_s=0.6), server=Server(0.1, 0), run_time_s=60),
+        case("after an outage that ended late", Harm(Effect.FAIL, 10, 25), slow(25)),
+        case("a short stall at its begin", slow(delay_s=0.8), stalls=((12, 12.3),)),
+        case("a machine that was always busy", slow(), stalls=[(at / 3, at / 3 + 0.03) for at in range(105)]),
+        case("a later fault stays", slow(), faults=(PAUSE, Fault(30, None))),
+        case("two faults", slow(), faults=(PAUSE, Fault(17, 18))),
+    ],
+)
+def test_a_request_that_stays_slow_has_not_recovered(harms, more) -> None:
+    result = played(*harms, **more | {"limits": (*more.get("limits", ()), "recovery<60s")}).result
+    assert (result.verdict, result.after_s) == ("invalid", None)
+    assert "lasting slowdown: invalid" in result.kinds
+    assert not result.limits[-1]
+
+
+@pytest.mark.parametrize(
+    ("harms", "more"),
+    [
+        case("slow only during the fault", slow(10, 12)),
+        case("one slow second", slow(10, 13)),
+        case("1 ms to 30 ms", slow(delay_s=0.03), server=Server(takes_s=0.001)),
+        case("three times as slow", slow(), server=Server(takes_s=0.1)),
+        case("a slow tail", slow(share=0.2)),
+        case("often slow at all times", slow(0, share=0.4), load=USERS._replace(users=2)),
+        case("a brief slowdown before the deadline", slow(19, 25)),
+        case("a slowdown after the deadline that ends", slow(24, 37), run_time_s=42),
+        case("the last two seconds", slow(33)),
+        case("long after the deadline", slow(55), run_time_s=62),
+        case("a percentile holds", slow(), limits=("p95<500ms",)),
+        case("a mean holds", slow(), limits=("mean{/} after faults<220ms",)),
+        case("a limit holds only at the end", slow(10, 11, 0.8), slow(), limits=("max<500ms",)),
+        case("a node stays down", slow(), faults=(Fault(10, None),)),
+        case("more users", slow(), load=USERS._replace(stages="5 for 11s, 15")),
+        case("a rate begins", slow(), loads=(USERS, RATE._replace(rate="0 for 11s, 10"))),
+        case("no baseline", slow(names=WRITE), loads=(USERS, Load(names=(WRITE,), stages="0 for 12s, 1"))),
+        case("a rare name that was slow before", slow(7, names=WRITE), loads=(USERS, Load(1, (3.5, 3.5), (WRITE,)))),
+        case("a higher rate", slow(), load=RATE._replace(rate="5 for 11s, 15")),
+    ],
+)
+def test_these_times_are_normal(harms, more) -> None:
+    run = played(*harms, **more)
+    assert (run.result.verdict, slowdowns(run)) == ("valid", [])
+
+
+@pytest.mark.parametrize(
+    ("doubt", "harms", "more"),
+    [
+        (Doubt.EARLY_END, [slow()], {"run_time_s": 20}),
+        (Doubt.LATE_BEGIN, [slow(27)], {}),
+        (Doubt.FEW_REQUESTS, [slow(names=WRITE)], {"loads": (USERS, Load(1, (6, 6), (WRITE,)))}),
+        (Doubt.HIGHER_LOAD, [slow(delay_s=0.4)], {"load": USERS._replace(stages="10 for 11s, 15")}),
+        (Doubt.HIGHER_LOAD, [slow(delay_s=0.4)], {"load": USERS._replace(stages="10 for 23s, 15")}),
+        (Doubt.HIGHER_LOAD, [slow(10, 21), slow(27)], {"load": USERS._replace(stages="10 for 27s, 13")}),
+        (Doubt.EARLIER_RISE, [slow(at_s, at_s + 1, at_s / 100) for at_s in range(60)], {"run_time_s": 60}),
+        (Doubt.BUSY_MACHINE, [slow(delay_s=0.5)], {"stalls": [(at / 3, at / 3 + 0.05) for at in range(36, 105)]}),
+        (Doubt.BUSY_MACHINE, [], {"stalls": [(14, 15.5)], "load": RATE._replace(rate="11"), "server": NEARLY_FULL}),
+        (Doubt.BUSY_MACHINE, [slow(delay_s=0.105)], {"stalls": [(at / 3, at / 3 + 0.03) for at in range(105)]}),
+        (Doubt.UNSENT, [Harm(Effect.HOLD, 10, 12)], {"load": Load(1, rate="11"), "server": NEARLY_FULL}),
+    ],
+)
+def test_a_doubt_is_unknown(doubt, harms, more) -> None:
+    run = played(*harms, limits=("recovery<15s",), **more)
+    assert (run.result.verdict, run.result.limits) == ("unknown", (None,))
+    assert {found.doubt for found in slowdowns(run)} == {doubt}
+
+
+@pytest.mark.parametrize(("begin_s", "end_s", "verdict"), [(10, 18, "valid"), (10, 28, "invalid"), (18, 31, "invalid")])
+def test_the_recovery_time_lasts_until_times_are_normal(begin_s, end_s, verdict) -> None:
+    result = played(slow(begin_s, end_s), limits=("recovery<5s", "recovery<25s")).result
+    assert (result.verdict, result.limits) == (verdict, (False, True))
+    assert end_s - 12 < result.at_least_s <= end_s - 10 <= result.after_s < end_s - 8
+
+
+def test_the_slowdown_of_a_rolling_fault_counts_from_its_heal() -> None:
+    assert 6 <= played(slow(10, 18), faults=(Fault(8, 12, "rolling-restart"),)).result.after_s < 8
+
+
+@pytest.mark.parametrize(("next_s", "verdict"), [(17, "valid"), (27, "invalid")])
+def test_the_next_fault_may_end_a_slowdown(next_s, verdict) -> None:
+    result = played(slow(10, next_s), faults=(PAUSE, Fault(next_s, next_s + 1)), run_time_s=42).result
+    assert (result.verdict, result.after_s) == (verdict, next_s + 1 - 10)
+
+
+def test_a_name_that_is_no_longer_sent_is_not_slow() -> None:
+    run = played(slow(10, 16), load=USERS._replace(names=("GET /{phase}",), phase_s=16))
+    assert run.result.verdict == "valid"
+    assert 6 <= run.result.after_s < 8
+
+
+def test_a_name_that_was_last_seen_slow_after_the_deadline_has_not_recovered() -> None:
+    load = USERS._replace(names=("GET /{phase}",), phase_s=26)
+    assert [found.after_s for found in slowdowns(played(slow(10, 26), load=load, run_time_s=45))] == [None]
+
+
+def test_a_pause_of_a_name_does_not_prolong_its_slowdown() -> None:
+    pausing = RATE._replace(names=(WRITE,), rate="10 for 16s, 0 for 12s, 10")
+    assert played(slow(10, 16, names=WRITE), loads=(USERS, pausing)).result.after_s < 8
+
+
+def test_a_slowdown_can_end_within_a_second() -> None:
+    assert played(slow(10, 18.3), load=RATE).result.after_s >= 8.3
+
+
+@pytest.mark.parametrize("tolerate", [(), ("unrecovered{PUT /}",), ("overload{PUT /}",)])
+def test_rare_names_show_it_together_beside_a_quick_one(tolerate) -> None:
+    rare = Load(3, names=tuple(f"POST /{letter}" for letter in "abcdefghijkl"), weights=(1,) * 12)
+    run = played(slow(names="P"), loads=(USERS, rare, *[Load(names=("PUT /",))] * len(tolerate)), tolerate=tolerate)
+    assert [found.name for found in slowdowns(run) if found.misses_deadline and found.name != "PUT /"] == [RARE_NAMES]
+
+
+def test_requests_that_still_wait_at_the_end_are_slow() -> None:
+    run = played(slow(10, 18), Harm(Effect.HOLD, 18, share=0.7), load=RATE._replace(users=600, rate="40"))
+    assert [found.after_s for found in slowdowns(run)] == [None]
+
+
+def test_requests_that_hung_before_the_heal_do_not_move_the_begin_of_a_slowdown() -> None:
+    run = played(Harm(Effect.HOLD, 10, sessions=3), slow(14.5, 19), load=USERS._replace(users=20))
+    assert len(slowdowns(run)) == 1
+
+
+def test_failures_and_hangs_are_no_slowdown() -> None:
+    assert not slowdowns(played(Harm(Effect.HOLD, 10, 18), load=RATE._replace(timeout_s=0.5)))
+    assert not slowdowns(played(Harm(Effect.HOLD, 14), load=RATE, run_time_s=20))
+    assert not slowdowns(played(slow(10, 16), Harm(Effect.FAIL, 16)))
+
+
+@pytest.mark.parametrize("tolerance", ["unrecovered", "unrecovered{POST /orders}", "overload{POST /orders}"])
+def test_a_tolerated_slowdown_passes_and_does_not_prolong_the_load(tolerance) -> None:
+    load = BOTH._replace(weights=(1, 3))
+    result = played(slow(names=WRITE), load=load, tolerate=(tolerance,), run_time_s=0).result
+    assert (result.verdict, result.after_s) == ("valid", None)
+    assert result.end_s < 22 + LATE_WATCH_S
+
+
+@pytest.mark.parametrize(("factor", "verdict"), [(2, "invalid"), (4, "valid"), (math.inf, "valid")])
+def test_the_plan_sets_the_bound(factor, verdict) -> None:
+    world = played(slow(), server=Server(takes_s=0.1)).world
+    world.facts["evidence"]["slowdown_factor"] = factor
+    assert checked(world.case()).verdict == verdict
+
+
+def test_intervals_of_pushes_are_no_response_times() -> None:
+    run = played(slow())
+    run.case.latency.evidence.intervals.add(READ)
+    assert not slowdowns(run)
+
+
+def test_a_poll_that_is_held_as_long_as_before_is_not_slow() -> None:
+    assert not slowdowns(played(slow(0, 10, 2, share=0.3), slow(delay_s=2)))
+
+
+def test_a_time_that_a_stall_explains_is_not_slow() -> None:
+    assert not slowdowns(played(load=RATE, stalls=[(at_s, at_s + 0.8) for at_s in range(12, 35)]))
+
+
+def test_the_load_goes_on_while_a_backlog_drains() -> None:
+    """A pause of 5 s leaves 50 requests, of which one goes each second. About five are a normal time."""
+    run = played(Harm(Effect.HOLD, 7, 12), faults=(Fault(7, 12, "pause"),), load=RATE, server=NEARLY_FULL, run_time_s=0)
+    assert run.result.verdict == "invalid"
+    assert run.result.after_s == pytest.approx(5 + 45, abs=3)
+    assert run.result.end_s > 7 + run.result.after_s + MIN_CLOSING_S
+
+
+def test_the_load_does_not_wait_long_for_times_that_stay_the_same() -> None:
+    run = played(slow(), run_time_s=0)
+    assert run.is_decided
+    assert run.result.end_s == pytest.approx(22 + LATE_WATCH_S, abs=3)
+
+
+def test_the_load_waits_only_for_what_it_still_lacks() -> None:
+    def wait(*harms, times_late_recovery=True, **more):
+        found = played(*harms, **more).case
+        return awaited(found.outages.requests, found.faults, times_late_recovery=times_late_recovery)
+
+    assert wait(slow(10, 32)).what is Wait.NORMAL_TIMES
+    assert not wait(slow(), times_late_recovery=False)
+    assert not wait(slow(10, 28), loads=(USERS, Load(1, (6, 6), (WRITE,))))
+    assert not wait(slow(10, 25), faults=(PAUSE, Fault(27, 28)), run_time_s=44)
+    assert not wait(slow(10, 22), run_time_s=27.05)
+
+
+def test_the_table_of_changes_takes_the_final_median_from_the_verdict() -> None:
+    run = played(slow(names=WRITE), slow(10, 18, names=READ), load=BOTH)
+    run.case.faults[0].effect_ns = run.case.faults[0].requested_ns
+    rows = change_table(run.case.latency, run.case.faults, slowdowns(run)).rows
+    assert {row.name: row.final_p50_us for row in rows if row.final_p50_us} == {WRITE: pytest.approx(210e3, rel=0.05)}
+    assert {row["name"]: row["recovered"] for row in run.check.evidence["requests"]} == {READ: True, WRITE: False}
