@@ -231,9 +231,8 @@ class _Writer:
     def _recovery(self) -> str:
         answer, measured = self._answers[RECOVERY], recovery_text(self._contents)
         if problem := self._problem(RECOVERY):
-            if problem.kind == LATE_RECOVERY:
-                return self._because("too late", problem)
-            text = self._because("failed" if answer.value is Value.NO else "unknown", problem)
+            result = "failed" if answer.value is Value.NO else "unknown"
+            text = self._because("too late" if problem.kind == LATE_RECOVERY else result, problem)
             if (users := users_of(self._contents)) and users.unserved:
                 is_stated = problem.kind == UNSERVED_USERS and problem.sentence not in text
                 return describe_users(users) if is_stated else f"{text}; {describe_users(users)}"

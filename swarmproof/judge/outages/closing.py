@@ -207,6 +207,17 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
             outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
 
 
+def reopen_between_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:
+    """A late outage has not ended if the time since its last failure is like the gaps between its waves."""
+    for name, outage in impact.outages.items():
+        if outage.is_late and (failures := (line := timeline(name)).failures_in(impact.healed_s, outage.end_s)):
+            gaps = ((earlier.last_s, later.first_s) for earlier, later in pairwise(failures))
+            worked_s = max((end - begin for begin, end in gaps if line.successes.between(begin, end)), default=0.0)
+            # A timeout is dated when it was sent, so the last seconds of a load seem to have none.
+            calm_s = line.end_s - max(burst.ended_s for burst in failures)
+            outage.has_ended = max(calm_s, 0.0) >= 2 * worked_s
+
+
 def have_stopped(line: Availability, failures: Sequence[Sign], least: int, luck: float) -> bool:
     """Whether at least so many successes follow these failures, and are less likely than `luck` if they go on."""
     return line.successes.between(failures[-1].last_s, math.inf) >= max(least, successes_needed(line, failures, luck))

@@ -19,6 +19,7 @@ from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
@@ -105,6 +106,7 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     if names := [name for name in names if not (requests.expects_no_recovery(name) or requests.is_done(name))]:
         # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
         is_stuck = any(outage.has_ceased or outage.script_cause for outage in doubts.values())
+        is_stuck |= all(redirected_senders(last, name, requests) for name in names)
         return wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else cap_s)
     trying = (users for impact in found.impacts for users in impact.unserved if not users.have_given_up)
     names = [requests.subject_of(users.example.name) for users in trying if not users.served_s]

@@ -17,7 +17,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE
-from swarmproof.judge.outages.closing import Closing, weigh_late_failures
+from swarmproof.judge.outages.closing import Closing, reopen_between_waves, weigh_late_failures
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
@@ -115,7 +115,7 @@ class Outages:
     def _are_dropped_listeners(self, name: str) -> bool:
         """Whether waits for pushes failed only during faults. Their row has no successes, so the users decide."""
         return self.requests.counts_only_failures(name) and all(
-            any(impact.users.affected and impact.first <= at_s <= impact.healed_s for impact in self.impacts)
+            any(impact.users.has_victims and impact.first <= at_s <= impact.healed_s for impact in self.impacts)
             for at_s, _, (_, failed, unknown, _) in self.requests.latency.counts_by_second(name)
             if failed or unknown
         )
@@ -161,6 +161,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
+        reopen_between_waves(impact, kept_timeline)
     _add_raised_calls(impacts, latency)
     _add_script_causes(impacts, requests, Clients(requests.info.to_json(), ()))
 

@@ -55,6 +55,13 @@ class UserRecovery(JsonRecord):
     waiting: int = 0
     #: Those that had a connection again, but got no reply or push on it other than a greeting.
     reconnected: int = 0
+    #: The visits of the whole run, and those that failed with this fault. The other fields leave out visitors.
+    visits: int = 0
+    failed_visits: int = 0
+
+    @property
+    def has_victims(self) -> bool:
+        return bool(self.affected or self.failed_visits)
 
 
 class Imprecision(StrEnum):

@@ -22,7 +22,7 @@ from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.stream_life import is_counted
-from swarmproof.records.tracking.user_life import Lane, UserLife
+from swarmproof.records.tracking.user_life import Lane, UserLife, fail_visit
 
 UserCallback = Callable[[Any], None]
 
@@ -103,6 +103,7 @@ def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd])
     elif not state.has_failed_request:
         control_counts.count_raised_task(error)
     state.has_ended_task = True
+    fail_visit()
     return TaskEnd.FAILED
 
 
@@ -117,8 +118,11 @@ def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> T
     if service.served_ns is not served_ns:
         return TaskEnd.COMPLETED
     if service.tried_ns is not tried_ns:
-        control_counts.tasks_failed_otherwise += service.is_disconnected
-        return TaskEnd.FAILED if service.is_disconnected else TaskEnd.COMPLETED
+        if not service.is_disconnected:
+            return TaskEnd.COMPLETED
+        control_counts.tasks_failed_otherwise += 1
+        fail_visit()
+        return TaskEnd.FAILED
     if service.is_closed:  # another lane has stopped the user, so that its requests are no longer noted
         return TaskEnd.COMPLETED
     service.note_empty_task(monotonic_ns())

@@ -96,6 +96,9 @@ class ClassAccount:
     #: The other counts of users are about the slots in which visits run.
     visits: int = 0
     visit_ends: Counter[UserEnd] = field(default_factory=Counter)
+    #: The visits with a failed request or an exception, by the second of the first. Releases up to 0.5.0 counted none.
+    failed_visits: Counter[int] = field(default_factory=Counter)
+    counts_failed_visits: bool = False
     #: The tasks and visits that ended because a feed had no row left.
     without_row: int = 0
     #: How often each task was begun; 0 for one that was only declared.
@@ -143,6 +146,10 @@ class ClassAccount:
     def count_request(self, operation: str, outcome: int, count: int = 1) -> None:
         self.requests[operation][OK if outcome == NO_RESPONSE else outcome] += count
 
+    def count_visit(self) -> None:
+        self.visits += 1
+        self.counts_failed_visits = True
+
     def count_task(self, name: str, count: int) -> None:
         self.tasks[name if name in self.tasks or len(self.tasks) < MAX_TASK_NAMES else OTHER_TASKS] += count
 
@@ -159,6 +166,8 @@ class ClassAccount:
             "ends": [[*end, count] for end, count in self.ends.items()],
             "visits": self.visits,
             "visit_ends": [[*end, count] for end, count in self.visit_ends.items()],
+            "failed_visits": dict(self.failed_visits),
+            "counts_failed_visits": self.counts_failed_visits,
             "without_row": self.without_row,
             "tasks": dict(self.tasks),
             "unrunnable": sorted(self.unrunnable),
@@ -202,7 +211,8 @@ class ClassAccount:
             self._add_occasional(plain, shift_s)
 
     def _add_occasional(self, plain: dict[str, Any], shift_s: int) -> None:
-        for key, by_second in (("waiting", self.waiting), ("unserved", self.unserved)):
+        timed = {"waiting": self.waiting, "unserved": self.unserved, "failed_visits": self.failed_visits}
+        for key, by_second in timed.items():
             for second, count in plain.get(key, {}).items():
                 by_second[int(second) + shift_s] += int(count)
         self.started += int(plain.get("started", 0))
@@ -210,6 +220,7 @@ class ClassAccount:
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))
         self.without_row += int(plain.get("without_row", 0))
         self.visits += int(plain.get("visits", 0))
+        self.counts_failed_visits |= "counts_failed_visits" in plain
         for key, ends in (("ends", self.ends), ("visit_ends", self.visit_ends)):
             for second, cause, detail, line, tasks, count in plain.get(key, ()):
                 ends[UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))] += int(count)

@@ -70,6 +70,8 @@ class UserLife:
     started_ns: int = field(default_factory=monotonic_ns)
     #: The feeds that have given it a row.
     feeds: tuple[str, ...] = ()
+    #: Whether it is a visitor for which nothing has failed yet.
+    is_intact_visit: bool = False
 
     def note_failed_request(self, operation: str) -> None:
         self.failure = Failure(EndCause.FAILED_REQUEST, operation, monotonic_ns())
@@ -80,8 +82,16 @@ def life_of(greenlet: Any) -> UserLife | None:
     return greenlet_state(greenlet).life
 
 
+def fail_visit() -> None:
+    """Count the visit of the current greenlet as failed, once."""
+    if (life := life_of(getcurrent())) is not None and life.is_intact_visit:
+        life.is_intact_visit = False
+        recorder.evidence.load.classes[life.class_name].failed_visits[monotonic_ns() // NS_PER_S] += 1
+
+
 def fail_task() -> None:
     """Note that a request of the current greenlet's task has failed."""
+    fail_visit()
     if (lane := greenlet_state(getcurrent()).lane) is not None:
         lane.has_failed = True
 

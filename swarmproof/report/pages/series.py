@@ -61,8 +61,9 @@ def served_series(contents: Contents) -> dict[str, list[float]]:
     load, zero_s, end_s = contents.latency.evidence.load, zero_of(contents), contents.latency.span().end_s
     running, unserved = Counter[int](), Counter[int]()
     for account in (account for name, account in load.classes.items() if load.is_attributed(name)):
-        running += account.running
-        unserved += account.unserved & account.running
+        if not account.counts_failed_visits:  # the slots of visits are no users
+            running += account.running
+            unserved += account.unserved & account.running
     # Users are counted at the end of a second. One more shows it if they have all ended.
     seconds = range(min(running), min(max(running) + 2, int(end_s))) if running else range(0)
     if not seconds:

@@ -25,7 +25,17 @@ def clients_text(contents: Contents, replies: Value) -> str:
         parts = [connections, f"{some(refused, 'connection attempt')} failed" if refused else ""]
     else:
         parts = [_requests_text(contents, replies), connections]
-    return "; ".join(filter(None, [*parts, _users_text(contents), _listeners_text(contents.latency.listeners)]))
+    return "; ".join(
+        filter(
+            None, [*parts, _visits_text(contents), _users_text(contents), _listeners_text(contents.latency.listeners)]
+        )
+    )
+
+
+def _visits_text(contents: Contents) -> str:
+    accounts = (contents.with_warm_up or contents.latency).evidence.load.classes.values()
+    failed, visits = sum(row.failed_visits.total() for row in accounts), sum(row.visits for row in accounts)
+    return f"{count(failed)} of {some(visits, 'visit')} failed" if failed else ""
 
 
 def _users_text(contents: Contents) -> str:

@@ -194,7 +194,8 @@ def result(exit_code: int, contents: Contents) -> RunResult:
 
 def _user_stats(row: ClassLoad) -> UserStats:
     missing = row.gave_up.total(), row.idle.total(), row.without_row.total()
-    return UserStats(row.asked, row.recorded.started, row.active, row.finished, *missing, *row.task_ends)
+    visits = row.recorded.visits, row.recorded.failed_visits.total() if row.recorded.counts_failed_visits else None
+    return UserStats(row.asked, row.recorded.started, row.active, row.finished, *missing, *row.task_ends, *visits)
 
 
 def _metric_stats(info: MetricInfo) -> MetricStats:

@@ -140,6 +140,10 @@ class AffectedUsers:
     waiting: int = 0
     #: Those that had a connection again, but got no reply or push on it other than a greeting.
     reconnected: int = 0
+    #: The visits of the whole run, under `fresh_session`. The fields above leave out these classes.
+    visits: int = 0
+    #: The visits that failed from the fault until its deadline, or until its outage ended if that was later.
+    failed_visits: int = 0
 
 
 @dataclass(frozen=True)
@@ -296,6 +300,10 @@ class UserStats:
     tasks_sent_nothing: int
     #: Tasks that the end of the load or a ramp-down interrupted.
     tasks_cut_off: int
+    #: The visits that began, under `fresh_session`.
+    visits: int = 0
+    #: Those that had a failed request, or raised an exception. None without visits, and for runs up to 0.5.0.
+    failed_visits: int | None = None
 
 
 @dataclass(frozen=True)

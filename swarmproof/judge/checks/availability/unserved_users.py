@@ -5,17 +5,23 @@ Pushes that cease without such a cause are only noted.
 """
 
 from collections.abc import Iterator
+from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.message import SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
+from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.judge.verdict import plural
 from swarmproof.records.run.observations import Observation, tolerate_options
-from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
+
+_UNSERVED_VISITORS: Final = "some visitors were still not served"
+_KEEP_SESSIONS: Final = "if the fault logged them out, keep the sessions or let the script log in again"
 
 
 def unserved_users(case: Case) -> Iterator[Observation]:
@@ -63,6 +69,7 @@ def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
         for row, users, _ in impact.waiting:
             name = case.outages.requests.subject_of(row.name)
             share = f"{users} of {plural(max(impact.users.present, users), 'user')}"
+            share = "visitors" if _are_visitors(case, row) else share
             text = f"{share} got no '{name}' after the {'fault' if case.impacts else 'outage'}"
             step = f"let the load last longer: these pushes had come up to {row.usual_s:.1f} s apart"
             yield name, Message(f"{text}, and the load ended too early to tell whether it was lost", step)
@@ -70,7 +77,22 @@ def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
 
 def never_served(impact: Impact) -> str:
     """Such as `5 of 10 users were never served again`; "" if there are none."""
-    return f"{_share(impact, impact.users.unserved)} never served again" if impact.users.unserved else ""
+    if impact.users.unserved:
+        return f"{_share(impact, impact.users.unserved)} never served again"
+    return _UNSERVED_VISITORS if any(not users.served_s for users in impact.unserved) else ""
+
+
+def logout_behind(case: Case, impact: Impact, name: str) -> Message | None:
+    """Describe the lasting redirects of the users that send a failing name. These may be why it fails."""
+    if not (rows := redirected_senders(impact, name, case.outages.requests)):
+        return None
+    who = _share(impact, impact.users.redirected) if impact.users.redirected else "visitors were"
+    pages = name_some(sorted({row.destination for row in rows}), 2)
+    return Message(f"{who} redirected to {pages} from the fault on", _KEEP_SESSIONS)
+
+
+def _are_visitors(case: Case, row: Interruption) -> bool:
+    return case.outages.requests.latency.evidence.load.classes[row.class_name].counts_failed_visits
 
 
 def _share(impact: Impact, count: int) -> str:
@@ -80,9 +102,11 @@ def _share(impact: Impact, count: int) -> str:
 def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
     requests = case.outages.requests
     name = requests.subject_of(users.example.name)
+    are_visitors = _are_visitors(case, users.example)
+    share = "some visitors were" if are_visitors else _share(impact, users.users)
     if users.served_s:
         return Message(
-            f"{_share(impact, users.users)} without {name} until {users.served_s - impact.healed_s:.1f} s after "
+            f"{share} without {name} until {users.served_s - impact.healed_s:.1f} s after "
             f"the heal, later than the deadline of {impact.bound_s:g} s",
             "see in the server's log what delayed them, or raise recovery_within_s under [evidence]",
         )
@@ -93,8 +117,10 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
         elif requests.end_s < impact.deadline_s and impact.healed_s < requests.end_s:
             step = f"let the load outlast the recovery deadline, or {step}"
     cause_name = "fault" if case.impacts else "outage"
+    if are_visitors:
+        return Message(f"{_UNSERVED_VISITORS} after the {cause_name}: they {symptom}", step)
     if users.example.kind is InterruptionKind.PUSH and users.example.has_relapsed:  # some pushes did arrive
-        share, who = _share(impact, users.users), "it" if users.users == 1 else "they"
+        who = "it" if users.users == 1 else "they"
         return Message(f"{share} no longer served regularly after the {cause_name}: {who} {symptom}", step)
     who = "they" if users.users == impact.users.unserved else f"{users.users} of them"
     return Message(
@@ -107,7 +133,7 @@ def _symptom(users: UnservedUsers, name: str, *, is_stream: bool) -> tuple[str, 
     row = users.example
     tolerate = f"if that is intended, add {tolerate_options('unrecovered', [name])}"
     if row.kind is InterruptionKind.REDIRECT:
-        step = f"if the fault logged them out, keep the sessions or let the script log in again; {tolerate}"
+        step = f"{_KEEP_SESSIONS}; {tolerate}"
         return f"got redirects from {name} to {row.destination}", step
     if row.kind is InterruptionKind.PUSH:
         what = f"the events of {name}" if is_stream else f"'{name}'"

@@ -279,7 +279,9 @@ def peak_users(classes: Iterable[ClassLoad]) -> int:
 def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
     if visits := sum(user_class.recorded.visits for user_class in classes):
         early = sum(user_class.recorded.visit_ends.total() for user_class in classes)
-        yield plural(visits, "visit") + (f" ({grouped(early)} ended early)" if early else "")
+        counts = {"failed": sum(row.recorded.failed_visits.total() for row in classes), "ended early": early}
+        details = ", ".join(f"{grouped(count)} {text}" for text, count in counts.items() if count)
+        yield plural(visits, "visit") + (f" ({details})" if details else "")
     looping = [row for row in classes if not row.recorded.visits]
     tasks, failed = sum(row.task_count for row in looping), sum(row.task_ends.failed for row in looping)
     empty = sum(row.task_ends.sent_nothing for row in looping if row.reports_work or row.idle)

@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -14,6 +14,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background
 from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
 from swarmproof.judge.outages.users.progress import ordinary_steps
+from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.service.interruptions import Interruption, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
@@ -32,7 +33,10 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     if not (classes := set(filter(load.is_attributed, load.classes))):
         return
     running = sum((load.classes[name].running for name in classes), Counter[int]())
-    unserved = sum((load.classes[name].unserved & load.classes[name].running for name in classes), Counter[int]())
+    # The interruptions of visitors are those of their slots. They show a lasting harm, but count nobody.
+    staying = {name: load.classes[name] for name in classes if not load.classes[name].counts_failed_visits}
+    present = sum((account.running for account in staying.values()), Counter[int]())
+    unserved = sum((account.unserved & account.running for account in staying.values()), Counter[int]())
     windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
     names: dict[str, list[str]] = defaultdict(list)
     for name in requests.latency.operations():
@@ -51,10 +55,23 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
             fates[window] += window.fates(within, background)
     pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
     for window in windows:
-        window.impact.users = _count(window, [*fates[window], *window.last_attempts(pending, fates[window])], unserved)
-        window.impact.unserved = list(_unserved(window.impact, fates[window]))
-        window.impact.waiting = list(_waiting(fates[window]))
+        impact, judged = window.impact, [*fates[window], *window.last_attempts(pending, fates[window])]
+        impact.unserved = list(_unserved(impact, fates[window], staying))
+        impact.waiting = list(_waiting(fates[window]))
+        counted = [fate for fate in judged if fate.row.class_name in staying]
+        impact.users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, load)
         _add_bounds(window, fates[window], requests)
+
+
+def redirected_senders(impact: Impact, name: str, requests: Requests) -> list[Interruption]:
+    """Return the redirects that have lasted since a fault, as after a logout, in the classes that send this name."""
+    classes, members = requests.latency.evidence.load.classes, requests.subjects.get(name, [name])
+    return [
+        row
+        for row, _, served_s in impact.unserved
+        if row.kind is InterruptionKind.REDIRECT and not served_s and not requests.expects_no_recovery(row.name)
+        if not classes[row.class_name].requests.keys().isdisjoint(members)
+    ]
 
 
 def _group_of(row: Interruption) -> _Group:
@@ -88,9 +105,18 @@ def _unserved_at_once(impact: Impact, unserved: Counter[int]) -> int:
     return peak - min(unserved[at_s] for at_s in range(impact.first - 1, max(impact.stop - 1, impact.first)))
 
 
-def _count(window: FaultWindow, fates: Sequence[Fate], unserved_by_second: Counter[int]) -> UserRecovery:
-    impact = window.impact
+def _count_visits(impact: Impact, load: LoadAccount) -> UserRecovery:
+    """Count the visits that failed from the fault until its deadline, or until its outage ended if that was later."""
+    accounts = [account for account in load.classes.values() if account.counts_failed_visits]
+    ends_s = (max(outage.end_s, outage.timed_out_s) for outage in impact.outages.values())
+    seconds = range(impact.first, min(int(max([impact.deadline_s, *ends_s])) + 1, impact.stop))
+    return UserRecovery(
+        visits=sum(account.visits for account in accounts),
+        failed_visits=sum(account.failed_visits[at_s] for account in accounts for at_s in seconds),
+    )
 
+
+def _count(impact: Impact, fates: Sequence[Fate], present: int, unserved_by_second: Counter[int]) -> UserRecovery:
     def having(outcome: Outcome) -> list[Interruption]:
         return [fate.row for fate in fates if fate.outcome is outcome]
 
@@ -106,12 +132,12 @@ def _count(window: FaultWindow, fates: Sequence[Fate], unserved_by_second: Count
     rows = [fate.row for fate in fates if fate.outcome is not Outcome.WAITING]
     first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
     carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
-    affected = max(first, min(first + carried, window.present), not_served, *(row.users for row in rows))
+    affected = max(first, min(first + carried, present), not_served, *(row.users for row in rows))
     affected = max(affected, _unserved_at_once(impact, unserved_by_second))
     served = [fate for fate in fates if fate.outcome is Outcome.SERVED and affected > not_served]
     return UserRecovery(
         fault=impact.fault.id,
-        present=max(window.present, affected),
+        present=max(present, affected),
         affected=affected,
         served_again=affected - not_served if served else 0,
         unserved=unserved,
@@ -139,12 +165,12 @@ def _users_left_with(rows: Iterable[Interruption]) -> int:
     return sum(max(counts.values()) for counts in by_class.values())
 
 
-def _unserved(impact: Impact, fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
-    groups: dict[tuple[InterruptionKind, str, bool], list[Fate]] = defaultdict(list)
+def _unserved(impact: Impact, fates: Sequence[Fate], staying: Container[str]) -> Iterator[UnservedUsers]:
+    groups: dict[tuple[InterruptionKind, str, bool, bool], list[Fate]] = defaultdict(list)
     for fate in fates:
         is_late = fate.served_s > 0 and impact.deadline_s < min(fate.denied_s, impact.next_s)
         if is_late or fate.outcome is Outcome.UNSERVED:
-            groups[fate.row.kind, _group_of(fate.row).route, is_late].append(fate)
+            groups[fate.row.kind, _group_of(fate.row).route, is_late, fate.row.class_name in staying].append(fate)
     for alike in groups.values():
         rows = [fate.row for fate in alike]
         example = max(rows, key=lambda row: (row.users, row.last_s))

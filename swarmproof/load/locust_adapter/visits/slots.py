@@ -32,7 +32,7 @@ from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.greenlet_state import VisitSlot, greenlet_state
 from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
-from swarmproof.records.tracking.user_life import UserLife, count_think_time, life_of
+from swarmproof.records.tracking.user_life import UserLife, count_think_time, fail_visit, life_of
 
 logger = logging.getLogger(__name__)
 
@@ -147,8 +147,8 @@ class Slot:
         slot_life = state.life
         if slot_life is not None:
             slot_life.tasks += 1
-            recorder.evidence.load.classes[slot_life.class_name].visits += 1
-            state.life = UserLife(slot_life.class_name, slot_life.task_runs, slot_life.service)
+            recorder.evidence.load.classes[slot_life.class_name].count_visit()
+            state.life = UserLife(slot_life.class_name, slot_life.task_runs, slot_life.service, is_intact_visit=True)
         try:
             if (visitor := self._new_visitor()) is None:
                 return 0.0
@@ -204,6 +204,8 @@ class Slot:
 
     def _note_stop(self, visitor: Any, error: BaseException | None) -> None:
         visit = self._visit
+        if error is not None and not isinstance(error, StopUser | StopTest | GreenletExit):
+            fail_visit()
         if not (visit.is_stopping or self._is_killed or isinstance(error, VisitOver)):
             visit.thinker = visitor
             visit.lacks_row = isinstance(error, StopUser) and isinstance(error, StopIteration)
