@@ -35,7 +35,6 @@ from swarmproof.judge.outages.symptoms import (
     failing_unexpectedly,
     hanging_unexpectedly,
     held_together,
-    is_hang,
 )
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import OK, RESPONSE, LatencyStore
@@ -107,11 +106,12 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
 
 
 def _hang_during(name: str, line: Availability, gap: Gap) -> Incident | None:
-    """Return the hang that fills a gap: a name is not silent while its requests wait for their replies."""
+    """Return the hang that fills most of a gap: a name is not silent while its requests wait for their replies."""
     if name in line.latency.evidence.intervals:  # nobody has asked for a push
         return None
-    waits = [wait[:2] for wait in line.waits_in(gap.after, gap.before) if is_hang(line, wait)]
-    return next((hang for hang in outages_around(name, line, waits) if _accounts_for(hang, gap)), None)
+    half_s = (gap.before - gap.after) / 2
+    waits = [wait[:2] for wait in line.waits_in(gap.after, gap.before) if wait.last_s - wait.first_s >= half_s]
+    return next(outages_around(name, line, waits), None)
 
 
 def _beside_shortage(incident: Incident, latency: LatencyStore) -> Incident:

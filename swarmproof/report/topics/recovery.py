@@ -51,14 +51,16 @@ def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecove
     """What a fault did to the users; by default, the worst fault. None if the run did not record that."""
     found = (users for users in recovery_time(contents).users if fault is None or users.fault == fault.id)
     return max(
-        found, key=lambda users: (users.unserved, users.waiting, users.after_s or 0, users.affected), default=None
+        found,
+        key=lambda users: (users.unserved, users.waiting, users.after_s or 0, users.affected, users.failed_visits),
+        default=None,
     )
 
 
 def users_text(contents: Contents, fault: FaultRecord) -> str:
     """Describe the `users_of` a fault; "" if none was counted. A brief wait can be an outage, and count for no user."""
     users = users_of(contents, fault)
-    if not (users and users.affected):
+    if not (users and users.has_victims):
         return ""
     return describe_users(users, recovery_of_fault(fault, recovery_time(contents)).after_s)
 
@@ -68,6 +70,9 @@ def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_
 
     Beside a recovery time, when they were served is mentioned only if that was later, and with the reason.
     """
+    visits = [f"{count(users.failed_visits)} of {some(users.visits, 'visit')} failed"] * bool(users.failed_visits)
+    if not users.affected:
+        return "".join(visits)
     outcomes = []
     if users.served_again and users.after_s is not None:
         everyone = "it was" if users.affected == 1 else "all were"
@@ -91,7 +96,7 @@ def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_
         outcomes.append(f"{count(rest)} left or did not ask again")
     verb = "was" if users.affected == 1 else "were"
     affected = f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected"
-    return f"{affected}{': ' if outcomes[1:] else ', and '}{', '.join(outcomes)}"
+    return "; ".join([*visits, f"{affected}{': ' if outcomes[1:] else ', and '}{', '.join(outcomes)}"])
 
 
 def _were(number: int) -> str:
@@ -102,7 +107,7 @@ def recovery_text(contents: Contents) -> str:
     """Give the recovery time, and then say what became of the users; "" if neither was measured."""
     time, users, faults = recovery_time(contents), users_of(contents), injected(contents)
     requests = recovery_time_text(contents)
-    if not (users and users.affected and (requests or users.unserved)):
+    if not (users and users.has_victims and (requests or users.unserved)):
         return requests
     if users.reconnected and not users.unserved and only_holds(contents.with_warm_up or contents.latency):
         return requests  # a connection is all that they want

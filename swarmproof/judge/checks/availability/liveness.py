@@ -399,7 +399,7 @@ def _failed_recovery(case: Case, names: set[str]) -> Finding:
     why = outages_module.why_unrecovered(case, impact, worst)
     alike = {name for name, cause, outage in found if outages_module.why_unrecovered(case, cause, outage) == why}
     sentence = f"{_named(sorted(alike))} {why.sentence}"
-    if worst.state is State.FAILS and not worst.is_late:
+    if worst.state is State.FAILS and not worst.is_late and not outages_module.logout_in(case, impact, worst):
         convicted = {name for name, _, outage in found if outage.state is State.FAILS and not outage.is_late}
         down = convicted | set(_only_failing(case, impact))
         if down != alike or (worst.reason and len(down) > 1):

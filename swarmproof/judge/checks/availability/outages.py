@@ -11,7 +11,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
-from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, never_served
+from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, logout_behind, never_served
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import (
@@ -113,6 +113,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             "was quiet until after the deadline, and its pushes are too irregular to tell idle time from an outage",
             "define sent_at(payload) to measure delivery times, or let the server push more often",
         )
+    if logout := logout_in(case, impact, outage):
+        return logout.with_prefix("kept failing, and ")
     names = [
         name for name, other in impact.outages.items() if other.state is State.FAILS and other.is_late == outage.is_late
     ]
@@ -150,6 +152,14 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
     when = when if end_s > last.healed_s else "before the fault was healed"
     return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
+
+
+def logout_in(case: Case, impact: Impact, outage: Outage) -> Message | None:
+    """Describe the redirects that may explain why a name still fails."""
+    name = next((name for name, other in impact.outages.items() if other is outage), "")
+    latency, since_s = case.outages.requests.latency, int(impact.healed_s) + 1
+    has_failures = any(any(latency.outcomes(member, since_s)[1:3]) for member in _names_of(case, [name]))
+    return logout_behind(case, impact, name) if has_failures and not outage.has_ended else None
 
 
 def _has_quiet_streams(outage: Outage) -> bool:

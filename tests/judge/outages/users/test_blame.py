@@ -5,11 +5,17 @@ import itertools
 import pytest
 
 from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.ending import awaited
 from swarmproof.judge.outages.periods import HUNG, SILENT
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.report.pages.series import served_series
+from swarmproof.report.summary import summary_of
+from swarmproof.report.topics.recovery import describe_users, users_of, users_text
 from tests.ground_truth.simulator.crowd import Crowd
 from tests.judge.outages.test_reconnects import CALL
 from tests.judge.outages.users.test_fates import ORDER, PAGE, judged, seeds, shopper
+from tests.judge.outages.users.test_reports import contents_of
 
 
 @seeds
@@ -139,3 +145,97 @@ def test_a_rate_limit_is_due_to_the_fault_only_if_it_would_have_refused_the_base
             yield 1 / 15
 
     assert liveness.check(Crowd(script, users=1, end_s=60).case()).verdict == verdict
+
+
+@pytest.mark.parametrize("takes_s", [0.005, 4])
+@pytest.mark.parametrize(("until_s", "is_late"), [(99, False), (32, True)])
+def test_a_gap_between_waves_of_failures_is_no_recovery(until_s, is_late, takes_s):
+    def script(user):
+        while user.number > 3 and user.now_s < until_s:
+            is_refused = user.now_s > 10
+            yield from user.request(PAGE, fails=is_refused, takes_s=takes_s if is_refused else 0.005)
+            yield 5 - user.now_s % 5 if is_refused else 0.5
+        while True:
+            yield from user.request(PAGE, fails=user.crowd.is_down)
+            yield from user.think(0.5)
+
+    outage = Crowd(script, users=40, end_s=53).case().impacts[0].outages[PAGE]
+    assert (outage.state, outage.is_late) == (State.FAILS, is_late)
+
+
+def test_the_pauses_of_a_rare_request_are_no_waves():
+    def script(user):
+        while True:
+            yield from user.request(PAGE, fails=10 < user.now_s < 29)
+            yield 4
+
+    assert Crowd(script, end_s=35).case().impacts[0].outages[PAGE].is_late
+
+
+def logged_out(*, redirected_until_s=999, failing_until_s=999, is_new=False):
+    def script(user):
+        while True:
+            leads_to = "/login" * (10 < user.now_s < redirected_until_s)
+            yield from user.request(PAGE, fails=user.crowd.is_down, leads_to=leads_to)
+            if user.now_s > 12 or not is_new:
+                for name in (ORDER, "POST /reply"):
+                    yield from user.request(name, fails=10 < user.now_s < failing_until_s)
+            yield from user.think(1)
+
+    return Crowd(script, users=6, end_s=55)
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize("until_s", [0, 30, 999])
+def test_a_logout_is_named_and_ends_the_wait_for_the_requests_that_it_fails(until_s, is_new):
+    case = logged_out(redirected_until_s=until_s, is_new=is_new).case()
+    result, wait = liveness.assess(case), awaited(case.outages.requests, case.faults)
+    assert (result.verdict, "/login" in result.headline.sentence) == (UNKNOWN if is_new else INVALID, until_s == 999)
+    assert (wait is None or wait.is_capped) == (until_s == 999 or not is_new)
+
+
+@pytest.mark.parametrize("way", ["tolerated", "another class", "recovered"])
+def test_unrelated_redirects_explain_no_failure(way):
+    crowd = logged_out(failing_until_s=30 if way == "recovered" else 999)
+    crowd.facts["tolerate"] = [f"unrecovered{{{PAGE}}}"] * (way == "tolerated")
+    for name in (ORDER, "POST /reply") * (way == "another class"):
+        crowd.evidence.load.classes["Other"].requests[name] = crowd.account.requests.pop(name)
+    result = liveness.assess(crowd.case())
+    assert (result.verdict, "/login" in result.headline.sentence) == (INVALID, False)
+
+
+def test_a_late_recovery_also_shows_the_users_that_never_got_back():
+    contents = contents_of(logged_out(failing_until_s=30))
+    assert describe_users(users_of(contents)) in repr(summary_of(contents))
+
+
+@pytest.mark.parametrize("harm", ["", "is redirected"])
+def test_visitors_are_counted_as_visits(harm):
+    crowd = Crowd(shopper(harm), users=4)
+    for _ in range(120):
+        crowd.account.count_visit()
+    crowd.account.failed_visits.update(crowd.ns(at_s) // 10**9 for at_s in (5, 10, 11, 11, 30))
+    contents = contents_of(crowd)
+    users = users_of(contents)
+    assert (users.visits, users.failed_visits, users.present, users.affected) == (120, 3, 0, 0)
+    assert users_text(contents, contents.faults[0]) == "3 of 120 visits failed"
+    assert not served_series(contents)
+    check = contents.stored.check("liveness")
+    assert (check.verdict, "visitors" in check.reason) == (UNKNOWN if harm else VALID, bool(harm))
+
+
+@pytest.mark.parametrize("is_push", [False, True])
+def test_a_gap_that_no_request_spans_remains_a_silence(is_push):
+    def script(user):
+        yield from user.connect() if is_push else user.request(ORDER, takes_s=2)
+        while True:
+            if 12 < user.now_s < 30:
+                yield 30 - user.now_s
+                yield from () if is_push else user.request(ORDER, takes_s=2)
+            if is_push:
+                user.push()
+            else:
+                yield from user.request(ORDER)
+            yield 0.3
+
+    assert [outage.symptom for outage in Crowd(script, faults=()).case().unplanned_outages] == [SILENT]
