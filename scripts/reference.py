@@ -125,6 +125,7 @@ The required `kind` is one of these systems:
 
 - `writes_before_kill` (default 1): Writes needed in the 100 ms (for a `command`, 2 s) before each kill.
 - `recovery_within_s` (default 10, [or more](faults.md#the-deadline)): How soon after a heal everything must work again.
+- `slowdown_factor` (default 5): A request is [slow](faults.md#slow-requests) above so many times its earlier median.
 
 ## Workloads
 
