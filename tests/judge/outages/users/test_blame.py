@@ -147,19 +147,19 @@ def test_a_rate_limit_is_due_to_the_fault_only_if_it_would_have_refused_the_base
     assert liveness.check(Crowd(script, users=1, end_s=60).case()).verdict == verdict
 
 
-@pytest.mark.parametrize("takes_s", [0.005, 4])
+@seeds
 @pytest.mark.parametrize(("until_s", "is_late"), [(99, False), (32, True)])
-def test_a_gap_between_waves_of_failures_is_no_recovery(until_s, is_late, takes_s):
+def test_a_gap_between_waves_of_failures_is_no_recovery(until_s, is_late, seed):
     def script(user):
         while user.number > 3 and user.now_s < until_s:
             is_refused = user.now_s > 10
-            yield from user.request(PAGE, fails=is_refused, takes_s=takes_s if is_refused else 0.005)
-            yield 5 - user.now_s % 5 if is_refused else 0.5
+            yield from user.request(PAGE, fails=is_refused, takes_s=2 if is_refused else 0.005)
+            yield user.crowd.rng.uniform(1, 3) if is_refused else 0.5
         while True:
             yield from user.request(PAGE, fails=user.crowd.is_down)
             yield from user.think(0.5)
 
-    outage = Crowd(script, users=40, end_s=53).case().impacts[0].outages[PAGE]
+    outage = Crowd(script, users=40, end_s=53, seed=seed).case().impacts[0].outages[PAGE]
     assert (outage.state, outage.is_late) == (State.FAILS, is_late)
 
 
