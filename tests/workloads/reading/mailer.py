@@ -67,5 +67,6 @@ if __name__ == "__main__":
     for log in ("orders.log", "mails.log"):
         (folder / log).touch()
     if sys.argv[2] == "shop":
+        ThreadingHTTPServer.request_queue_size = 128  # lookups connect at the same time
         ThreadingHTTPServer(("127.0.0.1", int(sys.argv[3])), Shop).serve_forever()
     work(float(sys.argv[3]), int(sys.argv[4]))

@@ -247,6 +247,22 @@ def test_the_delay_is_measured_with_few_reads_despite_a_lost_write(monkeypatch, 
     assert not any(delay.seconds for delay in meter.delays(required=()))
 
 
+def test_a_read_that_was_held_up_shows_no_recovery(monkeypatch):
+    worker = Worker(monkeypatch, lambda _: 10, "read")
+    meter = delays.DelayMeter(worker.reader)
+    meter.note(RecordedEvent("w", 1, "ledger", "write", "orders", "r000", 0, 0, "ok"))
+    worker.now = 5
+    meter.measure()
+
+    def held_up(client):
+        worker.now += 10
+        return worker.read(client)
+
+    worker.reader.ledger.read = held_up
+    meter.measure()
+    assert [delay.seconds for delay in meter.delays()] == [5]
+
+
 def test_a_file_of_events_can_be_followed_at_any_byte(tmp_path):
     shop = Shop(tmp_path)
     shop.write("a")

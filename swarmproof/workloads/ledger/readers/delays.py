@@ -19,6 +19,8 @@ _ROWS_PER_S: Final = 5000
 _REQUESTS_PER_S: Final = 10
 #: A failed read is followed by a new login.
 _AFTER_FAILURE_S: Final = 2.0
+#: A read that takes so much longer than usual shows a later moment, and would understate the delay.
+_HELD_UP_S: Final = 2.0
 #: One write of each such period is watched.
 _SLOT_NS: Final = NS_PER_S // 4
 #: The places of the watched writes that are looked up, besides the newest. A queue finishes the oldest next.
@@ -80,12 +82,12 @@ class DelayMeter:
         except Exception:  # as during a fault; only the final read has to succeed
             self.due_at = time.monotonic() + _AFTER_FAILURE_S
             return
-        if not writes or reader.pages_read():
-            self._add(int(began * NS_PER_S), writes, snapshot)
-        else:
-            reader.close()  # a fault may have ended its session
-        self._durations_s.append(time.monotonic() - began)
+        self._durations_s.append(took_s := time.monotonic() - began)
         usual_s = min(self._durations_s)  # one read that a fault has held up says nothing about the cost
+        if writes and not reader.pages_read():
+            reader.close()  # a fault may have ended its session
+        elif took_s < usual_s + _HELD_UP_S or not self._measured:
+            self._add(int(began * NS_PER_S), writes, snapshot)
         budgets_s = usual_s / _TIME_SHARE, snapshot.rows / _ROWS_PER_S, reader.trace.responses / _REQUESTS_PER_S
         self.due_at = began + max(READ_EVERY_S, *budgets_s)
 
