@@ -10,6 +10,8 @@ from locust.exception import CatchResponseError, LocustError, ResponseError, Sto
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
+from swarmproof.load.locust_adapter.listeners import ENDINGS
+from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
@@ -180,7 +182,15 @@ class CaughtResponse:
                 return True
         if self.wire_attempts:
             return bool(leave_observed(CaughtResponse.__exit__, self, (exc, value, traceback), self._failure))
-        report = self._full_report()
+        try:
+            return self._report_end(exc, value)
+        except ENDINGS:  # of a listener
+            note_hidden_exception(value)
+            raise
+
+    def _report_end(self, exc: Any, value: Any) -> bool:
+        """Report the request at the end of its block, and return whether an exception counts as handled."""
+        report, result = self._full_report(), self._manual_result
         if result is not None:
             report.send(self, result if isinstance(result, Exception) else None)
             return exc is None

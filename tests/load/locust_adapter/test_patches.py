@@ -44,7 +44,7 @@ WRAPPED = {
     "locust.contrib.fasthttp.LocustUserAgent": "_handle_error",
     "locust.contrib.fasthttp.ResponseContextManager": "__exit__ failure",
     "locust.env.Environment": "create_master_runner",
-    "locust.event.EventHook": "fire",
+    "locust.event.EventHook": "fire measure",
     "locust.html": "render_template_from",
     "locust.rpc.protocol.Message": "serialize",
     "locust.rpc.zmqrpc.BaseSocket": "__init__",
@@ -150,6 +150,7 @@ ASSIGNED = {
 NAMESAKES = {
     *("call.request", "caught.__class__", "impacts[-1].stop", "injection.wait", "last.request", "ledger.read"),
     *("log.unhandled_greenlet_exception", "one.delete", "one.read", "outcome.request", "records.run"),
+    "injection.run",
     *("registration.run", "base.__init_subclass__", "cls.__init__", "module.__getattr__", "process.on_start"),
 }
 SCRIPT = """

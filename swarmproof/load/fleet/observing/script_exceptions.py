@@ -23,11 +23,20 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.observing.failure_examples import failure_examples
 from swarmproof.load.fleet.observing.raised_calls import note_unreported_shortage, unreported_failure
 from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_listener
+from swarmproof.load.locust_adapter.runtime.hidden_exceptions import watch_hidden_exceptions
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt, guarded
 from swarmproof.load.locust_adapter.users import wrap_script_method
 from swarmproof.load.own_options import own_option
 from swarmproof.records.internal_errors import internal_errors, is_internal, message_of
-from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Evidence, Place, loss_of
+from swarmproof.records.measurements.evidence import (
+    BROKEN_CALLS,
+    UNREPORTED,
+    CallFailure,
+    Evidence,
+    Place,
+    loss_of,
+    shortage_in,
+)
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
@@ -102,6 +111,8 @@ def _classify(raised: ScriptException, user_instance: Any, exception: Exception,
     raised.loss_s, raised.last_failure_ns = second_of_loss(user_instance), last_failure_ns(getcurrent())
     if user_instance is not None:
         raised.call = _failed_call(exception, has_loss=raised.loss_s is not None)
+        if shortage_in(exception):  # the judge then puts it down to the generator, as after a request that failed so
+            raised.loss_s = time.monotonic_ns() // NS_PER_S
     return True
 
 
@@ -130,8 +141,8 @@ def _failed_call(exception: Exception, *, has_loss: bool) -> tuple[CallFailure, 
 
 
 @guarded
-def _on_store_error(error: Exception) -> None:
-    """Count a failed `assert` or a misspelt name in a store method of the script. Other errors are the store's."""
+def _on_caught_error(error: Exception) -> None:
+    """Count a failed `assert` or a misspelt name that a store client or Locust has made a failed request."""
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
     is_misspelt = isinstance(error, NameError | AttributeError) and getattr(error, "obj", error) is not None
     if (is_misspelt or isinstance(error, AssertionError)) and frames and is_users(frames[-1]):
@@ -200,7 +211,8 @@ def is_users_file(name: str) -> bool:
 def watch_user_code(environment: Environment) -> None:
     """Start counting this process's exceptions in tasks, and in the users' `__init__` and `on_stop`."""
     add_recording_listener(environment.events.user_error, on_user_error)
-    error_listeners.append(_on_store_error)
+    error_listeners.append(_on_caught_error)
+    watch_hidden_exceptions(_on_caught_error)
     seen: set[type] = set()
     for user_class in environment.user_classes:
         wrap_script_method(user_class, "__init__", functools.partial(_reporting_errors, environment))

@@ -34,8 +34,9 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 )
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
-from swarmproof.load.locust_adapter.listeners import add_recording_listener
+from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_listener
 from swarmproof.load.locust_adapter.patches import add_method, wrap
+from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request, take_lateness_ns
 from swarmproof.records.internal_errors import bookkeeping, internal_errors
@@ -333,7 +334,11 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
             control_counts.withheld_errors -= had_error
         if streamed := vars(self).get("_streamed"):
             streamed.before_exit(self, error)
-        is_handled = leave(self, kind, error, trace)
+        try:
+            is_handled = leave(self, kind, error, trace)
+        except ENDINGS:  # of a listener
+            note_hidden_exception(error)
+            raise
         try:
             is_unreported = error is not None and not is_handled and self._manual_result is None
             if streamed and not is_unreported:

@@ -4,6 +4,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, Final
 
+from swarmproof.records.internal_errors import bookkeeping
+
 Listener = Callable[[str, tuple[Any, ...]], None]
 
 _LISTENERS: Final[dict[str, list[Listener]]] = {}
@@ -20,5 +22,5 @@ def add_audit_listener(listener: Listener, *events: str) -> None:
 
     if not listeners:
         sys.addaudithook(dispatch)
-    for event in events:
-        listeners.setdefault(event, []).append(listener)
+    for event in events:  # an exception of a hook reaches the audited call, whose caller may swallow it
+        listeners.setdefault(event, []).append(bookkeeping(listener))
