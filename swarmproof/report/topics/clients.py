@@ -44,7 +44,8 @@ def _users_text(contents: Contents) -> str:
     users = max(by_fault, key=lambda users: users.affected, default=None)
     if not (users and users.affected):
         return ""
-    return f"{'one' if by_fault[1:] else 'the'} fault affected {count(users.affected)} of {some(users.present, 'user')}"
+    event = f"{'one' if by_fault[1:] else 'the'} {noun_for(injected(contents))}"
+    return f"{event} affected {count(users.affected)} of {some(users.present, 'user')}"
 
 
 def _listeners_text(listeners: LatencyStore) -> str:
