@@ -15,7 +15,14 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.data.shared_keys import OF_TRANSACTIONS, SharedKeys
 from swarmproof.judge.finding import Finding, summarize
-from swarmproof.judge.kinds import GENERATOR_TROUBLE, INJECTED_STATUS, LOST_WORKER, SHARED_KEYS, THRESHOLDS
+from swarmproof.judge.kinds import (
+    GENERATOR_TROUBLE,
+    INJECTED_STATUS,
+    LOST_WORKER,
+    SHARED_KEYS,
+    STOPPED_USERS,
+    THRESHOLDS,
+)
 from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
 from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation
@@ -91,14 +98,17 @@ def _with_failed_relay(check: Assessment, case: Case) -> Assessment:
 
 
 def _with_shortage(check: Assessment, case: Case) -> Assessment:
-    """Requests that the generator could not send are failures in the figures, and may hide a recovery."""
-    if check.verdict not in (INVALID, MISSED) or case.latency is None or not case.latency.evidence.refused:
+    """Requests that the generator could not send count as failures, and may hide a recovery or end their users."""
+    if case.latency is None or not case.latency.evidence.refused:
+        return check
+    has_lost_users = check.verdict == UNKNOWN and check.headline.kind == STOPPED_USERS
+    if check.verdict not in (INVALID, MISSED) and not has_lost_users:
         return check
     evidence = case.latency.evidence
     may_hide_recovery = check.kind == "liveness" and any(
         evidence.had_shortage(fault.healed_s) for fault in case.impacts
     )
-    if not (may_hide_recovery or check.kind == THRESHOLDS):
+    if not (may_hide_recovery or has_lost_users or check.kind == THRESHOLDS):
         return check
     sentence = f"the load generator ran out of {' and '.join(evidence.refused)}, which may explain the result"
     details = with_reservation(check.reason, sentence)

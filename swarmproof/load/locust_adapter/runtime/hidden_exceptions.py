@@ -11,7 +11,7 @@ from typing import Any, Final
 from gevent import Timeout
 from locust.event import EventHook
 
-from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.load.locust_adapter.patches import Function, wrap
 
 _listeners: Final[list[Callable[[Exception], None]]] = []
 
@@ -19,7 +19,7 @@ _listeners: Final[list[Callable[[Exception], None]]] = []
 def watch_hidden_exceptions(listener: Callable[[Exception], None]) -> None:
     """`listener` replaces any earlier one. It is called after the request has been reported."""
     if not _listeners:
-        around(EventHook, "measure")(_measure)
+        wrap(EventHook, "measure", _watching)
     _listeners[:] = [listener]
 
 
@@ -27,6 +27,10 @@ def note_hidden_exception(error: BaseException | None) -> None:
     if isinstance(error, Exception):
         for listener in _listeners:
             listener(error)
+
+
+def _watching(original: Function) -> Function:
+    return lambda *arguments, **named: _measure(original, *arguments, **named)
 
 
 @contextlib.contextmanager

@@ -92,6 +92,17 @@ def test_the_records_must_hold_what_locust_counted(held, expected):
     assert kinds(case) == expected
 
 
+@pytest.mark.parametrize(
+    ("shortages", "kind"), [(0, finding_kinds.STOPPED_USERS), (9, finding_kinds.GENERATOR_TROUBLE)]
+)
+def test_users_that_die_in_a_shortage_are_put_down_to_the_generator(shortages, kind):
+    end, users = [1000, "exception", "OSError", "shop.py:7", 0, 9], {1000 + second: [20, 11] for second in range(20)}
+    case = Session(faults=()).at(CALL, range(25)).case()
+    case.latency.evidence.refused.update(["open files"] * shortages)
+    verdict = verdict_of(with_classes(case, Buyer={"started": 20, "users": users, "ends": [end]}))
+    assert (verdict.verdict, verdict.to_json()["findings"][0]["kind"]) == ("unknown", kind)
+
+
 def test_users_that_stop_without_any_work_are_noted():
     buyers = {"started": 4, "tasks": {"buy": 9}, "ends": [[1000, "finished", "", "shop.py:7", 0, 3]]}
     assert kinds(with_classes(Session(faults=()).at(CALL, range(25)).case(), Buyer=buyers)) == [
