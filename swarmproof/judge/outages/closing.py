@@ -205,6 +205,8 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
             outage.state = State.WORKS
         else:
             outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
+            # Failures that may be ordinary miss no `recovery` limit either.
+            outage.incidents = [replace(part, is_suspicion=part.first_s > deadline_s) for part in outage.incidents]
 
 
 def reopen_between_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:

@@ -12,7 +12,16 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, Incident, Period, failures_within, outages_around
+from swarmproof.judge.outages.periods import (
+    FAILED,
+    HUNG,
+    IDLE,
+    MIN_FAILURES,
+    Incident,
+    Period,
+    failures_within,
+    outages_around,
+)
 from swarmproof.judge.outages.reconnects import ScriptCause, script_cause
 from swarmproof.judge.outages.recovery import Slowdown, UserRecovery
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
@@ -35,6 +44,8 @@ IN_FLIGHT_S: Final = 0.25
 ROLLING: Final = "rolling-kill"
 #: So is a spike, which may overload the server at any moment.
 IN_TURN: Final = (ROLLING, "rolling-restart", "restart", SPIKE)
+#: The kind of the record that takes the place of a fault for an outage without one.
+UNPLANNED: Final = "outage"
 
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
@@ -120,8 +131,8 @@ class Outage:
 
     @property
     def proven_until_s(self) -> float:
-        """The same as `last_s`, without the waits for irregular pushes or for a stalled generator."""
-        return max((part.proven_until_s for part in self.incidents), default=0.0)
+        """The same as `last_s`, without suspicions and the waits for irregular pushes or a stalled generator."""
+        return max((part.proven_until_s for part in self.incidents if not part.is_suspicion), default=0.0)
 
 
 class UnservedUsers(NamedTuple):
@@ -297,6 +308,7 @@ def examine(
         if worked_s < math.inf and not only_slows(impact.fault):
             harmed_s = [*_harmed(line, impact, had_outage=stop > first), *_trickle(line, impact, name)]
             harmed_s += [wait.last_s for wait in _held_up_in_outage(line, impact, incidents[first:stop])]
+            harmed_s += [burst.last_s for burst in _failures_after_heal(line, whole, impact)]
             impact.harmed_until_s[name] = max(harmed_s, default=0.0)
 
 
@@ -437,6 +449,15 @@ def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator
         is_released = is_long and abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S
         if wait.ending == Ending.SUCCEEDED and (is_held or is_released):
             yield wait.ended_s
+
+
+def _failures_after_heal(line: Availability, whole: Availability, impact: Impact) -> list[Sign]:
+    """Return the failures of a brief or partial relapse, which may be too few for an outage of any one name."""
+    until_s = impact.next_s - HANGS_S  # later requests may have met the next fault
+    fails_anyway = whole.usual.failed or whole.failures_in(impact.deadline_s, until_s)
+    if fails_anyway or count_of(whole.failures_in(impact.healed_s + HANGS_S, until_s)) < MIN_FAILURES:
+        return []
+    return line.failures_in(impact.healed_s, until_s)
 
 
 def _trickle(line: Availability, impact: Impact, name: str) -> Iterator[float]:

@@ -23,6 +23,7 @@ from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
     IN_TURN,
     RELAPSE_S,
+    UNPLANNED,
     Impact,
     Outage,
     State,
@@ -89,7 +90,7 @@ class Outages:
             if outage.was_tried and not outage.is_cold_start and not requests.expects_overload(outage.name)
         )
         causes = (
-            FaultRecord(0, "outage", "", requested_ns=begin_ns, took_effect=True, healed_ns=end_ns)
+            FaultRecord(0, UNPLANNED, "", requested_ns=begin_ns, took_effect=True, healed_ns=end_ns)
             for begin_ns, end_ns in periods
         )
         if impacts := windows_of(causes, requests):

@@ -43,7 +43,6 @@ def load_of(case: Case) -> Load:
         ramp_s=case.pace.users / 100,
         logs_in=case.shape is Shape.LOGIN,
         is_lenient=case.shape is Shape.LENIENT,
-        is_followed=case.is_planned,
     )
 
 

@@ -7,7 +7,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, State, UnservedUsers
+from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, UNPLANNED, Impact, State, UnservedUsers
 from swarmproof.judge.outages.periods import STALLED, Incident
 from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.judge.outages.subjects import Requests
@@ -195,6 +195,10 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
         if fate.denied_s:
             by_name[fate.row.name].append(fate)
     measured_s = (impact.recovery_s or 0.0) if impact.outages else impact.healed_s - impact.begin_s
+    # An outage without a fault counts from the last success, but may have begun only when the first user met it.
+    unproven_s = 0.0
+    if impact.fault.kind == UNPLANNED:
+        unproven_s = min((_took_s(impact, fate.row, fate.row.first_s) for fate in fates), default=0.0)
     for name, denied in by_name.items():
         until_s = max(fate.denied_s for fate in denied)
         if until_s > impact.healed_s + RELAPSE_S and (cause := impact.script_cause(requests.latency, name)):
@@ -209,7 +213,7 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
             if fate.row.kind is InterruptionKind.PUSH or _took_s(impact, fate.row, fate.denied_s) > measured_s
         )
         most_s = max((_took_s(impact, fate.row, fate.served_s or fate.denied_s) for fate in beyond), default=0.0)
-        impact.user_bounds_s[name] = least_s, max(least_s, most_s)
+        impact.user_bounds_s[name] = round(least_s - unproven_s, 4), max(least_s, most_s)
         _add_gap_in_pushes(impact, name, denied)
 
 
