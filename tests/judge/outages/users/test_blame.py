@@ -13,6 +13,7 @@ from swarmproof.report.pages.series import served_series
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.recovery import describe_users, users_of, users_text
 from tests.ground_truth.simulator.crowd import Crowd
+from tests.judge.outages.test_impact import Load
 from tests.judge.outages.test_reconnects import CALL
 from tests.judge.outages.users.test_fates import ORDER, PAGE, judged, seeds, shopper
 from tests.judge.outages.users.test_reports import contents_of
@@ -239,3 +240,12 @@ def test_a_gap_that_no_request_spans_remains_a_silence(is_push):
             yield 0.3
 
     assert [outage.symptom for outage in Crowd(script, faults=()).case().unplanned_outages] == [SILENT]
+
+
+def test_timeouts_that_last_to_the_end_are_no_recovery_although_they_were_sent_earlier():
+    def takes_s(at_s):
+        return 3 if 5 < at_s < 36.9 and int(at_s * 20) % 4 else 0.005
+
+    load = Load(0, end_s=40).send(PAGE, 20, fails=lambda at_s: takes_s(at_s) > 1, takes=takes_s)
+    outage = load.case().impacts[0].outages[PAGE]
+    assert (outage.state, outage.is_late) == (State.FAILS, False)
