@@ -118,6 +118,8 @@ class Trial:
     def _list_candidates(self) -> None:
         profiles, profiled = self._memory.profiles, self._memory.profiled
         tests = sorted(self._items.keys() & profiles.keys(), key=self._cpu_s)
+        # The cheapest tests often assert nothing about a file. One that has noticed its other clauses does.
+        finds = Counter((test, name.partition("|")[0]) for name, (test, _) in self._memory.noticed.items())
         for name, clause in self.unnoticed.items():
             signs = {name}
             if name not in profiled:  # it is newer than the profiles, so its neighbours choose the tests
@@ -129,6 +131,7 @@ class Trial:
                 if not signs.isdisjoint(profiles[test][2]):
                     cases[function := test.partition("[")[0]] += 1
                     costs[test] = self._cpu_s(test) * (1 if "test_corpus" in function else cases[function])
+                    costs[test] /= 1 + 4 * finds[test, clause.path]
             self.candidates[name] = sorted(costs, key=lambda test: (name not in profiles[test][2], costs[test]))
 
     def _run(self, plan: dict[str, list[str]]) -> None:

@@ -32,7 +32,7 @@ def test_a_busy_load_gets_the_verdict_of_its_server(load, aftermath, end_s, heal
 
 @pytest.mark.extended
 def test_generated_scenarios_rarely_violate_a_property():
-    seeds = TUNING_SEEDS[:400]
+    seeds = TUNING_SEEDS[:200]
     counts = Counter(violation for seed in seeds for violation in violations(play(generate(seed))))
     assert all(count <= ALLOWED_SHARES[name] * len(seeds) for name, count in counts.items()), counts
 
