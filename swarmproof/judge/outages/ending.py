@@ -18,6 +18,7 @@ from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.recovery import Slowdown
+from swarmproof.judge.outages.slowdowns.rule import is_tolerated
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.records.measurements.latency import OK
@@ -88,7 +89,8 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
 
     found = Outages(requests, faults)
     last, closing = found.impacts[-1], found.closing
-    slowdowns = [slow for impact in found.impacts for slow in impact.slowdowns.values() if _matters(slow, requests)]
+    slowdowns = [slow for impact in found.impacts for slow in impact.slowdowns.values() if not slow.is_in_time]
+    slowdowns = [slow for slow in slowdowns if not is_tolerated(slow.name, requests)]
     is_too_slow = any(slow.misses_deadline for slow in slowdowns)
     unsettled = [slow for slow in slowdowns if _is_unsettled(slow, last, requests)]
     watch_s = MAX_CLOSING_S if any(slow.is_falling for slow in unsettled) else LATE_WATCH_S
@@ -125,10 +127,6 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     lacking = [name for name in _lacking(closing, deadline_s, last.bound_s) if not requests.counts_only_failures(name)]
     rare = wait(Wait.REQUESTS, [name for name in lacking if not requests.is_done(name)], min(RARE_WATCH_S, cap_s))
     return rare if rare.names and not rare.is_capped else None
-
-
-def _matters(slow: Slowdown, requests: Requests) -> bool:
-    return not (slow.is_in_time or requests.expects_no_recovery(slow.name) or requests.expects_overload(slow.name))
 
 
 def _is_unsettled(slow: Slowdown, last: Impact, requests: Requests) -> bool:

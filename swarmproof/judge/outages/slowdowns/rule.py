@@ -27,7 +27,7 @@ from swarmproof.records.measurements.latency import SERVICE
 #: A slowdown that begins so long after the deadline is not the fault's.
 _UNRELATED_S: Final = 30
 #: Times fall if the median of a slowdown's last third is below this share of the previous third's.
-_FALLING: Final = 0.97
+_FALLING: Final = 0.99
 #: Times rose in the baseline if the median of its later half is so many times that of the earlier.
 _RISING: Final = 1.5
 #: The machine has become busy if the share of time in which the generator is stalled has grown by this much.

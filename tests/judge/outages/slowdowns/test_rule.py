@@ -170,7 +170,7 @@ def test_rare_names_show_it_together_beside_a_quick_one(tolerate) -> None:
 
 
 def test_requests_that_still_wait_at_the_end_are_slow() -> None:
-    run = played(slow(10, 18), Harm(Effect.HOLD, 18, share=0.7), load=RATE._replace(users=600, rate="40"))
+    run = played(slow(10, 15), Harm(Effect.HOLD, 15, share=0.7), load=RATE, run_time_s=21)
     assert [found.after_s for found in slowdowns(run)] == [None]
 
 
@@ -234,6 +234,8 @@ def test_the_load_waits_only_for_what_it_still_lacks() -> None:
         return awaited(found.outages.requests, found.faults, times_late_recovery=times_late_recovery)
 
     assert wait(slow(10, 32)).what is Wait.NORMAL_TIMES
+    draining = (slow(at_s, at_s + 1, 0.8 - at_s / 1000) for at_s in range(10, 55))
+    assert wait(*draining, run_time_s=55).what is Wait.NORMAL_TIMES
     assert not wait(slow(), times_late_recovery=False)
     assert not wait(slow(10, 28), loads=(USERS, Load(1, (6, 6), (WRITE,))))
     assert not wait(slow(10, 25), faults=(PAUSE, Fault(27, 28)), run_time_s=44)
