@@ -16,7 +16,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
-from swarmproof.judge.outages.baseline import BY_CHANCE
+from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW
 from swarmproof.judge.outages.closing import Closing, reopen_between_waves, weigh_late_failures
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
@@ -36,6 +36,7 @@ from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
     LATE_S,
+    MIN_FAILURES,
     SILENT,
     TOO_RARE,
     Incident,
@@ -48,7 +49,7 @@ from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.users.totals import add_users
 from swarmproof.records.measurements.evidence import BROKEN_CALLS
-from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
+from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 from swarmproof.records.steps import tracked
@@ -69,9 +70,15 @@ class Outages:
         found = find_incidents(requests, [impact.begin_s for impact in self.impacts])
         self.closing = Closing(requests, self.impacts, found)
         #: What the requests show by themselves, whatever caused it.
-        self.incidents = [*found, *self.closing.unrecovered()]
+        self.incidents = [
+            *found,
+            *(doubt for doubt in self.closing.unrecovered() if not self._has_stray_failures(doubt.name)),
+        ]
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
+            for name, outage in self.impacts[-1].outages.items():
+                if outage.state is State.OPEN and self._has_stray_failures(name):
+                    outage.state, outage.has_ended = State.UNTRIED, True
             add_users(self.impacts, requests)
             add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
@@ -96,6 +103,18 @@ class Outages:
         if impacts := windows_of(causes, requests):
             add_users(impacts, requests)
         return impacts
+
+    def _has_stray_failures(self, name: str) -> bool:
+        """Whether it failed only once or twice after a scheduled spike, while other requests worked.
+
+        After a fault, the load would go on until that is decided. Stages cannot, so the failures are only reported.
+        """
+        if not self.impacts or not all(impact.fault.is_scheduled_load for impact in self.impacts):
+            return False
+        latency, since = self.requests.latency, math.ceil(self.impacts[-1].healed_s)
+        names = self.requests.subjects.get(name, self.requests.names)
+        _, failed, unanswered, _ = map(sum, zip(*(latency.outcomes(member, since) for member in names), strict=True))
+        return 0 < failed < MIN_FAILURES and not unanswered and latency.outcomes(None, since)[OK] >= IN_A_ROW
 
     def _beside_faults(self) -> Iterator[Incident]:
         impacts, warm_s = self.impacts, self.requests.warm_s

@@ -74,7 +74,7 @@ def with_spikes(
 class _Levels:
     def __init__(self, load: LoadInfo, latency: LatencyStore) -> None:
         self._load, self._latency, self._start_s = load, latency, (load.start_ns or 0) / NS_PER_S
-        self._groups = [group for group in load.profile.groups if group.rate or not group.iterations]
+        self._groups = load.profile.groups
         end_s = min(latency.span().end_s - self._start_s, load.run_time_s or math.inf)
         self._steps = list(_steps([self._segments_of(group) for group in self._groups], end_s))
         #: By group, the requests that one user-second or arrival stands for.
@@ -88,7 +88,7 @@ class _Levels:
         steps, found = self._steps, list[tuple[int, int]]()
         for first, before in enumerate(steps[:-1]):
             is_within_spike = bool(found) and first < found[-1][1]
-            if is_within_spike or not before.is_level or steps[first + 1].is_back_at(before):
+            if is_within_spike or not before.is_level:
                 continue
             last = next((place for place in range(first + 1, len(steps)) if steps[place].is_back_at(before)), first)
             if self._rises(before, steps[first:last]) and self._has_baseline(before):
@@ -111,8 +111,8 @@ class _Levels:
 
     def _has_baseline(self, before: _Step) -> bool:
         """The first second is left out, because users that only hold a connection log in then."""
-        latency, seconds = self._latency, (int(self._start_s + at_s) for at_s in (before.begin_s + 1, before.end_s))
-        first, stop = seconds
+        latency = self._latency
+        first, stop = math.ceil(self._start_s + before.begin_s + 1), int(self._start_s + before.end_s)
         names = [*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.PUSH)]
         is_warm = self._start_s + before.end_s > (self._load.warm_up_end_ns or 0) / NS_PER_S
         return is_warm and sum(latency.outcomes(name, first, stop)[OK] for name in names) >= _MIN_SUCCESSES

@@ -13,7 +13,7 @@ from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
 from swarmproof.records.run.faults import DELIVERED
 from swarmproof.report.topics.lowered_load import lowest_share_sent
 from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.scenario import READ, Effect, Fault, Harm, Load, Scenario, Server
+from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
 
 SPIKE = "4 for 10s, 20 for 5s, 4"
 #: It serves five requests a second.
@@ -138,3 +138,41 @@ def test_only_waiting_users_lower_the_load(load, effect, is_lowered):
     case = play(Scenario((load,), faults=(Fault(10, 15),), harms=(Harm(effect, 10, 15),), run_time_s=20)).case
     fault = replace(case.faults[0], effect_ns=case.faults[0].requested_ns)
     assert (lowest_share_sent([fault], case.info.load, case.latency) is not None) == is_lowered
+
+
+@pytest.mark.parametrize(
+    ("harms", "has_fault", "end_s", "verdict"),
+    [
+        ([(Effect.FAIL, 10)], False, 23, "valid"),
+        ([(Effect.FAIL, 10)], True, 23, "unknown"),
+        ([(Effect.FAIL, 10)], False, 60, "invalid"),
+        ([(Effect.FAIL, 10, 18), (Effect.HOLD, 18)], False, 24, "unknown"),
+    ],
+)
+def test_two_failures_of_a_rare_request_do_not_fail_a_scheduled_spike(harms, has_fault, end_s, verdict):
+    loads = Load(users=50, names=(READ,), rate=SPIKE), Load(names=(WRITE,), rate="0.24")
+    harms = tuple(Harm(*harm, names=WRITE) for harm in harms)
+    run = play(Scenario(loads, harms=harms, faults=(Fault(10, 15),) * has_fault, run_time_s=end_s))
+    assert run.result.verdict == verdict
+
+
+@pytest.mark.parametrize(("harm", "verdict"), [((31.5, 32.5), "valid"), ((22.5, 99), "unknown")])
+def test_a_stray_failure_is_accepted_only_beside_successes(harm, verdict):
+    end_s = 34 if verdict == "valid" else 25
+    assert (
+        run_of("1 for 20s, 2 for 2s, 1", harms=(Harm(Effect.FAIL, *harm),), run_time_s=end_s).result.verdict == verdict
+    )
+
+
+@pytest.mark.parametrize(
+    ("failed", "end_s", "is_stray"), [(0, 35, False), (2, 35, True), (3, 35, False), (1, 27, False)]
+)
+def test_stray_failures_are_one_or_two_among_many_requests(failed, end_s, is_stray):
+    run = run_of("1 for 20s, 2 for 2s, 1", harms=(Harm(Effect.FAIL, 24.5, 24.5 + failed),), run_time_s=end_s)
+    assert run.case.outages._has_stray_failures(READ) == is_stray
+
+
+def test_neither_late_replies_nor_logins_are_a_baseline():
+    assert spikes_in(run_of("8 for 2s, 0 for 8s, 8 for 2s, 0 for 20s", server=Server(takes_s=4)).case) == []
+    idle = Load(users=20, think_s=(99, 99), stages="10 for 10s, 20 for 5s, 10", ramp_s=0)
+    assert spikes_in(play(Scenario((idle,), run_time_s=30)).case) == []
