@@ -182,7 +182,7 @@ class _Window:
             return SlowdownDoubt.HIGHER_LOAD
         if self._may_be_machine(first, stop, slow_s, bound_s):
             return SlowdownDoubt.BUSY_MACHINE
-        if served_s <= min(slow_s / 2, bound_s):
+        if served_s <= min(series.median_s(stretch.seconds) / 2, bound_s):
             return SlowdownDoubt.UNSENT
         if 2 * self._trend_s(series, stop) > slow_s:
             return SlowdownDoubt.EARLIER_RISE

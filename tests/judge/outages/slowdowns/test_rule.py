@@ -7,6 +7,7 @@ import pytest
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S, Wait, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime, Slowdown
 from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
+from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
 from swarmproof.judge.outages.subjects import RARE_NAMES
 from swarmproof.report.changes.table import change_table
 from tests.ground_truth.simulator.play import Run, play
@@ -64,6 +65,7 @@ def case(name: str, *harms: Harm, **more):
         case("a short stall at its begin", slow(delay_s=0.8), stalls=((12, 12.3),)),
         case("a machine that was always busy", slow(), stalls=[(at / 3, at / 3 + 0.03) for at in range(105)]),
         case("a later fault stays", slow(), faults=(PAUSE, Fault(30, None))),
+        case("most requests fall into a quick moment", slow(10, 20), slow(24), load=Load(1, (0.01, 0.01), (READ,))),
         case("two faults", slow(), faults=(PAUSE, Fault(17, 18))),
     ],
 )
@@ -240,6 +242,41 @@ def test_the_load_waits_only_for_what_it_still_lacks() -> None:
     assert not wait(slow(10, 28), loads=(USERS, Load(1, (6, 6), (WRITE,))))
     assert not wait(slow(10, 25), faults=(PAUSE, Fault(27, 28)), run_time_s=44)
     assert not wait(slow(10, 22), run_time_s=27.05)
+
+
+def test_users_that_are_still_stopping_are_no_higher_load() -> None:
+    run = played(slow())
+    for account in run.case.latency.evidence.load.classes.values():
+        for at_s in range(12, 36):
+            account.running[int(run.world.start_s) + at_s] = 30
+    assert run.result.verdict == "invalid"
+
+
+def test_a_slowdown_that_outlasts_the_next_fault_has_no_end() -> None:
+    assert [found.after_s for found in slowdowns(played(slow(), faults=(PAUSE, Fault(17, 18))))] == [None, None]
+
+
+def test_a_slowdown_that_ends_without_replies_has_the_median_of_its_earlier_ones() -> None:
+    load = RATE._replace(rate="10 for 22s, 0 for 9s, 10")
+    (found,) = slowdowns(played(slow(10, 15), Harm(Effect.HOLD, 15), load=load, within_s=20, run_time_s=26))
+    assert found.slow_s == pytest.approx(0.21, abs=0.02)
+
+
+def times_of(run: Run) -> ResponseTimes:
+    requests = run.case.outages.requests
+    return ResponseTimes(requests, [READ], Baseline(requests, run.case.impacts[0].first))
+
+
+@pytest.mark.parametrize(("harm", "rate"), [(slow(), "10"), (slow(0, 1), "10 for 4s, 0 for 8s, 10")])
+def test_the_first_requests_count_if_they_were_normal_or_the_only_ones(harm, rate) -> None:
+    times = times_of(played(harm, load=RATE._replace(rate=rate)))
+    assert times.usual_s == pytest.approx(0.01, abs=0.003)
+    assert sum(times.usual) == times.before.total
+
+
+def test_a_request_that_had_only_just_been_sent_at_the_end_is_not_slow() -> None:
+    times = times_of(played(slow(10, 12, 3), load=RATE, server=Server(takes_s=0.5)))
+    assert not list(times.unanswered(0, 2**31))
 
 
 def test_the_table_of_changes_takes_the_final_median_from_the_verdict() -> None:
