@@ -309,6 +309,7 @@ class Statistics:
             self.flush()
             self._environment.stats.reset_all()
 
+    @bookkeeping  # its timer also fires after the test, when the hub's errors are no longer collected
     def _look(self) -> None:
         come = self._environment.stats.total.num_requests + sum(tally.waiting() for tally in self._tallies.values())
         if self._before_poll is not None:

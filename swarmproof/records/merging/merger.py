@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from swarmproof.records.clock import Reading
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.latency_recorder import INVALID_DELTA, Delta
 from swarmproof.records.merging.digest import Digest
 from swarmproof.records.merging.merged_file import MergedLog, Source
@@ -49,6 +50,7 @@ class Merger:
                 self._add(delta)
             self._log.append(sources, deltas)
         except INVALID_DELTA as error:  # the verdict reads these parts from the workers' files
+            internal_errors.add(error)  # the end of the load and `abort` depend on the live figures
             logger.error("the live figures lack %d reports, because one of them is invalid: %r", len(digests), error)
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from enum import StrEnum
 from pathlib import Path
 
-from swarmproof.core.exit_codes import EXIT_INVALID
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run.run_info import read_run_info
@@ -34,8 +34,8 @@ WEIGHTS = {"locust": 4, "run": 1, "worker": 1}
 class Outcome(StrEnum):
     INTERNAL_ERROR = "internal error in the result"
     NO_START = "the command failed before any load"
-    #: The judge uses the function to read the records.
-    NO_VERDICT = "no verdict, and a bug is reported"
+    #: The judge and the report use some of these functions too.
+    NO_CONCLUSION = "the conclusion failed, and a bug is reported"
     UNAFFECTED = "not called this time, and all asserts found"
     LOST = "AN ASSERT OR THE ERROR WAS LOST"
     PASSED = "PASSED"
@@ -78,11 +78,11 @@ def _outcome(run: RealRun, *, has_raised: bool) -> Outcome:
         return Outcome.PASSED
     if run.directory.path.is_dir() and INTERNAL_ERROR in {one.kind for one in read_observations(run.directory)}:
         return Outcome.INTERNAL_ERROR
-    if not (run.folder / "log").stat().st_size and not run.read_json("verdict.json"):
+    if not (run.folder / "log").stat().st_size and (code == EXIT_HARNESS or not run.read_json("verdict.json")):
         return Outcome.NO_START
     if has_raised:
-        is_reported = not run.read_json("verdict.json") and "this is a bug in swarmproof" in run.main.log()
-        return Outcome.NO_VERDICT if is_reported else Outcome.LOST
+        is_reported = "this is a bug in swarmproof" in run.main.log()
+        return Outcome.NO_CONCLUSION if is_reported else Outcome.LOST
     found = {error.task for error in read_run_info(run.directory).load.user_errors if error.is_check}
     return Outcome.UNAFFECTED if code == EXIT_INVALID and found == CHECKS else Outcome.LOST
 
