@@ -132,12 +132,12 @@ class Interruption:
         self.last_s, self.end_s = max(self.last_s, other.last_s), max(self.end_s, other.end_s)
         self.last_noticed_s = max(self.last_noticed_s, other.last_noticed_s)
         self.usual_s = max(self.usual_s, other.usual_s)
-        if self.served_s is not None and other.served_s is not None:
-            self.served_s = max(self.served_s, other.served_s)
-        if self.resumed_s is not None and other.resumed_s is not None:
-            self.resumed_s = max(self.resumed_s, other.resumed_s)
-        if self.previous_s is not None and other.previous_s is not None:
-            self.previous_s = min(self.previous_s, other.previous_s)
+        if other.served_s is not None:
+            self.served_s = max(self.served_s or -math.inf, other.served_s)
+        if other.resumed_s is not None:
+            self.resumed_s = max(self.resumed_s or -math.inf, other.resumed_s)
+        if other.previous_s is not None:
+            self.previous_s = min(self.previous_s or math.inf, other.previous_s)
 
 
 _values: Final = attrgetter(*(field.name for field in fields(Interruption)))
@@ -150,13 +150,6 @@ _traits: Final = attrgetter(
     "class_name", "kind", "ending", "was_regular", "has_relapsed", "is_primary", "activity", "destination"
 )
 _TIMES: Final = ("first_s", "noticed_s", "last_s", "end_s", "last_noticed_s", "served_s", "resumed_s", "previous_s")
-
-
-def distinct_users(rows: Iterable[Interruption], since_s: float) -> int:
-    """Count the users whose first interruption since this time is among the rows."""
-    return sum(
-        row.users for row in rows if row.noticed_s >= since_s and (row.previous_s is None or row.previous_s < since_s)
-    )
 
 
 class Folder:
@@ -235,19 +228,18 @@ class Interruptions:
         #: By process. A master passes them on without unpacking them.
         self._open: dict[str, _Packed] = {}
 
-    def rows(self, since_s: float = -math.inf, *, kinds: Container[str] | None = None) -> list[Interruption]:
-        """Return those that had not ended before this time, in no particular order."""
-        rows = self._ended_rows(since_s, kinds)
+    def rows(self, *, kinds: Container[str] | None = None) -> list[Interruption]:
+        """Return those of these kinds, or all, in no particular order."""
+        rows = self._ended_rows(kinds)
         for process, packed in interruptible(list(self._open.items())):
             for row in packed.rows(kinds):
                 row.process = process
                 rows.append(row)
-        return [row for row in rows if row.end_s >= since_s]
+        return rows
 
-    def _ended_rows(self, since_s: float = -math.inf, kinds: Container[str] | None = None) -> list[Interruption]:
+    def _ended_rows(self, kinds: Container[str] | None = None) -> list[Interruption]:
         recent = [row for row in self._ended if kinds is None or row.kind in kinds]
-        chunks = [chunk for chunk in self._chunks if chunk.at_s >= since_s]
-        return [row for chunk in interruptible(chunks) for row in chunk.rows(kinds)] + recent
+        return [row for chunk in interruptible(list(self._chunks)) for row in chunk.rows(kinds)] + recent
 
     def add_ended(self, row: Interruption) -> None:
         self._ended.append(row)

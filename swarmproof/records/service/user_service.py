@@ -137,19 +137,15 @@ class UserService:
             if self._settled and return_ns - call_ns < LONG_NS and return_ns >= self.served_ns:
                 self.served_ns, self._destination = return_ns, ""
                 return
-        if self._settled:
-            self._settled.pop(name, None)
         if self._closed_ns:
-            if not self._shared.name:
+            if not self._shared.name:  # it is `unrecorded`
                 self._trust(name)
             return
         self._wake(return_ns)
         route, self._name = self._route(name), name
         replies = self._replies.get(route) or self._replies.setdefault(route, _Replies())
-        if self._note_wait(name, call_ns, return_ns):
-            replies.ordinary, replies.slow_ns = 0, return_ns - call_ns
-        else:
-            self._learn(route, replies, return_ns - call_ns)
+        self._note_wait(name, call_ns, return_ns)
+        self._learn(route, replies, return_ns - call_ns)
         if self._open:
             self._resume(route, return_ns)
         if self._reconnected and return_ns >= self._connected_ns:
@@ -158,6 +154,7 @@ class UserService:
         if destination != replies.destination or (destination and self._open):
             self._follow(name, replies, destination, call_ns, return_ns)
         self.served_ns = max(return_ns, self.served_ns)
+        # A block from before the latest failure has not ended it, so the next reply must come here too.
         if replies.ordinary >= HISTORY and return_ns >= self.tried_ns:
             if not destination:
                 self._trust(name)
@@ -275,18 +272,18 @@ class UserService:
             replies.slow_ns = 0
             self._shared.known_routes.add(route)
 
-    def _note_wait(self, name: str, call_ns: int, until_ns: int) -> bool:
-        """Open an interruption if the request was overdue, and return whether it was."""
+    def _note_wait(self, name: str, call_ns: int, until_ns: int) -> None:
+        """Open an interruption if the request was overdue."""
         if until_ns - call_ns < LONG_NS or (route := self._route(name)) not in self._shared.usual_ns:
-            return False
+            return
         replies = self._replies.get(route) or _Replies()
         usual_ns = max(self._shared.usual_ns[route], replies.slow_ns)
         if (overdue_ns := call_ns + overdue_after_ns(usual_ns)) >= until_ns:
-            return False
+            return
+        # Other routes can supply the history, unless this one has been slow and may be a long poll.
         was_regular = replies.ordinary >= HISTORY or (self._has_history and not replies.slow_ns)
         row = self._extend((_WAIT, route), name, call_ns, overdue_ns, was_regular)
         row.last_s, row.usual_s = until_ns / NS_PER_S, usual_ns / NS_PER_S
-        return True
 
     def _fail(self, key: _Key, name: str, call_ns: int, return_ns: int, was_regular: bool) -> None:
         if not self._closed_ns:
@@ -390,7 +387,7 @@ class UserService:
         if not self._closed_ns:
             rhythm = self._rhythms.get(route_of(name)) or self._new_rhythm(name, at_ns)
             rhythm.resume(at_ns)
-            if self._failed_ns > self._connected_ns:
+            if self._failed_ns > self._connected_ns:  # it replaces a stream that failed
                 rhythm.expect_snapshot(at_ns)
             rhythm.stream, rhythm.topic, self._connected_ns = stream, Stream, at_ns
 
@@ -407,7 +404,7 @@ class UserService:
         if rhythm.is_overdue(at_ns):
             self._note_silence(route, rhythm, at_ns)
         if (row := self._open.get((_PUSH, route))) is None:
-            if self._failed_ns <= rhythm.last_ns or rhythm.is_regular:
+            if self._failed_ns <= rhythm.last_ns or rhythm.is_regular:  # an outage must not create a rhythm
                 rhythm.learn(rhythm.silence_ns(at_ns))
         elif row.resumed_s is None:
             self._count_unserved(at_ns)
@@ -416,7 +413,8 @@ class UserService:
                 # They came as soon as it had reconnected, which it may have put off for a think time.
                 row.last_s = max(row.first_s, self._failed_ns / NS_PER_S)
             row.last_s = min(row.last_s, row.resumed_s)
-        elif at_ns - (resumed_ns := int(row.resumed_s * NS_PER_S)) >= LONG_NS:
+        elif at_ns - (resumed_ns := int(row.resumed_s * NS_PER_S)) >= LONG_NS:  # more than one burst has come
+            # A silence is a lull only if no failure or new connection has followed the last push before it.
             if max(self._failed_ns, self._connected_ns) + rhythm.usual_ns < row.first_s * NS_PER_S:
                 rhythm.learn_lull(resumed_ns - int(row.first_s * NS_PER_S))
             self._end((_PUSH, route), resumed_ns)
@@ -499,6 +497,7 @@ class UserService:
         """Bring the open interruptions up to date, and return them. They change when the user next runs."""
         now_ns = self._closed_ns or now_ns
         if self.served_ns != self._seen_ns:
+            # A step across a failure or an interruption is not ordinary.
             if self._seen_ns > max(self._failed_ns, (self._noticed_s or 0) * NS_PER_S):
                 self._gaps, self._gap_ns = self._gaps + 1, max(self._gap_ns, self.served_ns - self._seen_ns)
             self._seen_ns = self.served_ns

@@ -48,7 +48,7 @@ def test_the_record_agrees_with_the_servers_log(tmp_path, heals, workers):
 
     for name, kind in KINDS.items():
         account, refused, victims = load.classes[name], server.times(name, False), 2 if name == "Visitor" else 1
-        rows = [row for row in latency.evidence.interruptions.rows(second) if row.class_name == name]
+        rows = [row for row in latency.evidence.interruptions.rows() if row.class_name == name and row.end_s >= second]
         rows = [row for row in rows if row.kind == kind and row.first_s < second - 1]
         assert sum(row.users for row in rows) == victims, name
         assert (account.unserved[second], account.active_users) == (victims, 2), name

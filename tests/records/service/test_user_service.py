@@ -6,61 +6,14 @@ import msgpack
 import pytest
 
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.service.class_service import ProcessService
-from swarmproof.records.service.interruptions import Activity, InterruptionEnd, distinct_users
+from swarmproof.records.service.interruptions import Activity, InterruptionEnd
 from swarmproof.records.service.task_runs import TaskRuns
 from swarmproof.records.service.task_times import TaskEnd, TaskTimes, summed_tasks
-from swarmproof.records.service.user_service import UserService
+from tests.records.service.process import Process, fail, ns, reply, ticks
 
 
-def ns(seconds):
-    return round(seconds * 1e9)
-
-
-class Process:
-    def __init__(self):
-        self.service, self.stored, self.reports = ProcessService(), Evidence(), []
-
-    def user(self):
-        return UserService(self.service.of_class("User"))
-
-    def report(self, at_s):
-        evidence = Evidence()
-        list(self.service.report(evidence, "worker", ns(at_s)))
-        self.reports.append(msgpack.packb(evidence.take()))
-        self.stored.add(msgpack.unpackb(self.reports[-1], strict_map_key=False))
-        return self.stored.interruptions.rows()
-
-    @property
-    def unserved(self):
-        return self.stored.load.classes["User"].unserved
-
-
-@pytest.fixture
-def process():
-    return Process()
-
-
-@pytest.fixture
-def user(process):
-    return process.user()
-
-
-def reply(user, *times_s, name="GET /", took_s=0.01, to=""):
-    for at_s in times_s:
-        if to:
-            user.note_redirect(name, to)
-        user.note_reply(name, ns(at_s - took_s), ns(at_s))
-
-
-def fail(user, *times_s, name="GET /"):
-    for at_s in times_s:
-        user.note_failure(name, ns(at_s - 0.01), ns(at_s))
-
-
-def ticks(user, first_s, stop_s, name="push tick"):
-    for tenth in range(first_s * 10, stop_s * 10):
-        user.note_push(name, ns(tenth / 10))
+def distinct_users(rows):
+    return sum(row.users for row in rows if row.previous_s is None)
 
 
 @pytest.mark.parametrize("is_still_counted", [False, True])
@@ -108,7 +61,7 @@ def test_a_reconnect_a_snapshot_pings_and_calls_do_not_replace_pushes(process, u
     ticks(user, 20, 22)
     (row,) = [row for row in process.report(22) if row.name == "push tick"]
     assert (row.ending, row.first_s, row.end_s) == ("served", 5, 20)
-    assert distinct_users(process.report(22)[:2], 5) == 1
+    assert distinct_users(process.report(22)[:2]) == 1
 
 
 @pytest.mark.parametrize("times_s", [[1], [1, 1.01, 1.02, 1.03, 1.04], [1, 9]])
@@ -234,7 +187,7 @@ def test_the_record_does_not_grow_with_the_users():
                 (fail if has_failed else reply)(user, second + chance.random())
                 affected.update([user] * has_failed)
             rows = process.report(second + 1)
-        assert distinct_users(rows, 0) == len(affected)
+        assert distinct_users(rows) == len(affected)
         return sum(map(len, process.reports))
 
     assert size_bytes(3_000) < 1.1 * size_bytes(300)
