@@ -60,7 +60,7 @@ class Background:
 
     def is_chance(self, in_a_row: float, users: int) -> bool:
         """Whether one of so many users may meet so many ordinary failures or redirects in a row."""
-        return in_a_row <= 0 or math.pow(self._share, in_a_row) * users >= BY_CHANCE
+        return math.pow(self._share, in_a_row) * users >= BY_CHANCE
 
     @cached_property
     def _share(self) -> float:

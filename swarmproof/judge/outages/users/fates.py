@@ -63,6 +63,7 @@ class FaultWindow:
         begin_s = self.impact.begin_s
         if row.kind not in _ATTEMPTS or not (row.was_regular and row.noticed_s < begin_s < row.last_s):
             return False
+        # At an even pace, fewer than `MIN_FAILURES` of its attempts came before the fault.
         return _attempts(row) * (begin_s - row.noticed_s) < MIN_FAILURES * (row.last_s - row.noticed_s)
 
     def passes_on(self, row: Interruption) -> bool:
@@ -153,7 +154,7 @@ class FaultWindow:
     def _is_lasting(self, rows: Sequence[Interruption], background: Background) -> bool:
         """Whether the users together show that it does not pass, although each may have tried only once."""
         late = [row for row in rows if self._last_attempt_s(row) > self.over_s and not self.passes_on(row)]
-        if not late or any(map(self._has_ended, late)):
+        if any(map(self._has_ended, late)):
             return False
         if any(row.name in self._down or self._is_persistent(row, background, 2) for row in late):
             return True
@@ -167,9 +168,9 @@ class FaultWindow:
             return False
         if row.ending is InterruptionEnd.STOPPED:
             return True
-        if self._has_left(row) and row.end_s < self.impact.deadline_s:
+        if self._left_before_deadline(row):
             return False
-        if row.activity is Activity.BUSY and background.was_pending:
+        if row.activity is Activity.BUSY and background.was_pending:  # it may be in a long poll
             return False
         # A request that is still unanswered has a row of its own.
         patience_s = {Activity.IDLE: RELAPSE_S, Activity.BUSY: self.impact.bound_s}.get(row.activity)
@@ -190,7 +191,7 @@ class FaultWindow:
     def _awaits_push(self, row: Interruption, background: Background) -> bool:
         """Whether its users got a push regularly until the fault, and have listened for it in vain since then."""
         impact = self.impact
-        if not row.is_waiting or (self._has_left(row) and row.end_s < impact.deadline_s):
+        if not row.is_waiting or self._left_before_deadline(row):
             return False
         if row.kind is not InterruptionKind.GAP:
             return row.kind is InterruptionKind.PUSH and (row.served_s or 0) < self.over_s and not background.runs_dry
@@ -200,9 +201,7 @@ class FaultWindow:
 
     def _of_unusual_pause(self, row: Interruption, background: Background) -> Fate | None:
         impact, length_s = self.impact, (row.resumed_s or row.last_s) - row.first_s
-        is_awaited = row.kind is InterruptionKind.PUSH and row.resumed_s is None and not row.has_relapsed
-        is_counted = self._requests.latency.evidence.role_of(row.name) is Role.PUSH  # unlike the events of a stream
-        if is_awaited and is_counted and max(background.last_served_s, row.served_s or 0) < self.over_s:
+        if row.kind is InterruptionKind.PUSH and self._has_ceased_for_all(row, background):
             # The row omits a usual gap at each end. That margin is for the unluckiest of many users, not for all.
             length_s = max(length_s, row.last_s + row.usual_s - self.over_s)
         if self._stalls.long(row.first_s, row.last_s):
@@ -215,7 +214,8 @@ class FaultWindow:
         is_during = row.first_s <= self.over_s + row.usual_s
         # It may also follow a reconnect, or the first pushes after one.
         follows = (row.previous_s or 0) >= impact.begin_s and row.first_s <= impact.deadline_s
-        if self._has_ended(row) or (not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s):
+        has_resumed = not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s
+        if self._has_ended(row) or has_resumed:
             if not is_during:
                 return None
             # Any request may be slow, and any feed quiet, at some time of a long fault.
@@ -223,12 +223,18 @@ class FaultWindow:
             denied_s *= (is_tied or follows) and not only_slows(impact.fault)
             return Fate(row, Outcome.SERVED, row.resumed_s or row.end_s, denied_s)
         is_request = row.kind is InterruptionKind.WAIT
-        if background.runs_dry or not (is_during or follows or (is_request and length_s >= impact.bound_s)):
+        is_long_hang = is_request and length_s >= impact.bound_s
+        if background.runs_dry or not (is_during or follows or is_long_hang):
             return None
         until_s = impact.deadline_s if self._has_left(row) or only_slows(impact.fault) else self.over_s
-        if row.ending is not InterruptionEnd.STOPPED and (row.last_s <= until_s or length_s < RELAPSE_S):
+        is_cut_short = row.last_s <= until_s or length_s < RELAPSE_S
+        if is_cut_short and row.ending is not InterruptionEnd.STOPPED:
             return Fate(row, Outcome.UNTRIED)
         return Fate(row, Outcome.UNSERVED, denied_s=denied_s if is_request or row.kind is InterruptionKind.PUSH else 0)
+
+    def _has_ceased_for_all(self, row: Interruption, background: Background) -> bool:
+        is_counted = self._requests.latency.evidence.role_of(row.name) is Role.PUSH  # unlike the events of a stream
+        return is_counted and max(background.last_served_s, row.served_s or 0) < self.over_s
 
     def _was_regular(self, row: Interruption, background: Background) -> bool:
         """Whether its users could expect the reply or push that they did not get."""
@@ -260,6 +266,9 @@ class FaultWindow:
         """Whether its users were no longer needed, or their worker was lost, well before the load ended."""
         is_unended = row.ending in (InterruptionEnd.OPEN, InterruptionEnd.EXCUSED)
         return is_unended and row.end_s < self._requests.end_s - RELAPSE_S
+
+    def _left_before_deadline(self, row: Interruption) -> bool:
+        return self._has_left(row) and row.end_s < self.impact.deadline_s
 
 
 def _attempts(row: Interruption) -> float:

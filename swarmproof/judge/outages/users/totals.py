@@ -201,7 +201,8 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
         unproven_s = min((_took_s(impact, fate.row, fate.row.first_s) for fate in fates), default=0.0)
     for name, denied in by_name.items():
         until_s = max(fate.denied_s for fate in denied)
-        if until_s > impact.healed_s + RELAPSE_S and (cause := impact.script_cause(requests.latency, name)):
+        is_prolonged = until_s > impact.healed_s + RELAPSE_S
+        if is_prolonged and (cause := impact.script_cause(requests.latency, name)):
             until_s = cause.since_s
         if (outage := impact.outages.get(name)) and outage.script_cause:
             until_s = outage.script_cause.since_s
