@@ -112,7 +112,7 @@ class Clients:
                 yield target
 
     def _operations_of(self, target: TargetInfo) -> Sequence[str]:
-        if len(self._targets) == 1 or target.name in self._loaded:
+        if target.name in self._loaded:
             return self._names
         if loaded := [other for other in self._targets if other.name in self._loaded]:
             # One address for all users. Anything may be behind an application; our own servers call nobody.

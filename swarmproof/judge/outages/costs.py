@@ -79,7 +79,7 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
     """
     faults, facts = read_faults(run), _facts_of(run)
     info = RunInfo.from_json(facts)
-    if not (any(fault.took_effect for fault in faults) or can_have_spikes(info.load)):
+    if not (any(fault.took_effect for fault in faults) or can_have_spikes(info.load)):  # avoids loading the latencies
         return {}
     latency = (loader or LatencyLoader()).load(run)
     faults = with_spikes(faults, info.load, latency, recovery_deadline(info).within_s)
@@ -213,7 +213,7 @@ class CostRows:
 
 def _was_slower(phases: dict[str, int | None]) -> bool:
     """Whether the median rose, or the p99 rose to a delay. A p99 of milliseconds doubles by chance."""
-    if phases["p50_before_us"] is None:
+    if phases["p50_before_us"] is None:  # as right after another fault
         return False
     p50, p99 = (BACK_FACTOR * (phases[f"{name}_before_us"] or 0) for name in ("p50", "p99"))
     return (phases["p50_during_us"] or 0) > p50 or (phases["p99_during_us"] or 0) > max(p99, DELAYED_US)

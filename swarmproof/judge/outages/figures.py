@@ -209,7 +209,8 @@ def _first_bad_second_ns(line: Timeline, first: int, last: int) -> int | None:
     was_clean = baseline[1] > baseline[0] and not usual
     for at_s in range(first, min(last + 2, int(line.end_s))):
         has_errors = line.at(at_s).share > usual and (was_clean or at_s > first)
-        if has_errors or (at_s <= last and not line.at(at_s).ok and (is_steady or _was_waiting(line, at_s, first))):
+        is_silent = at_s <= last and not line.at(at_s).ok
+        if has_errors or (is_silent and (is_steady or _was_waiting(line, at_s, first))):
             return (at_s + 1) * NS_PER_S
     return None
 

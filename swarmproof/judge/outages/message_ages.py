@@ -14,7 +14,7 @@ def bursts_without_ages(latency: LatencyStore, name: str) -> Iterator[Burst]:
     """Yield the bursts of a name. Those with such a time keep only their ends."""
     begin_s, is_reported = latency.span().begin_s, name in latency.evidence.heard
     for burst in latency.bursts(name):
-        if is_reported and burst.first_sent_s < begin_s and _is_age(burst, begin_s):
+        if is_reported and burst.first_sent_s < begin_s and _is_age(burst, begin_s):  # avoids a call for most bursts
             yield burst._replace(first_sent_s=burst.first_ended_s, last_sent_s=burst.last_ended_s)
         else:
             yield burst

@@ -81,8 +81,8 @@ def assess(case: Case) -> Assessment:
     unplanned, silences = case.unplanned_outages, tuple(silent_listeners(case))
     if case.impacts:
         result = _with_dependence(case, _assess_faults(case, case.impacts))
-    elif unplanned and case.latency is not None:
-        examined = Examined(sum(case.latency.outcomes()[:3]), "requests")
+    elif unplanned:
+        examined = Examined(sum(case.outages.requests.latency.outcomes()[:3]), "requests")
         finding = Finding.of(NAME, VALID, outages_module.summary(case, unplanned))
         result = Assessment(NAME, [finding], examined=examined, observations=tuple(unserved_users(case)))
     else:
@@ -97,7 +97,7 @@ def assess(case: Case) -> Assessment:
         for outage in impact.outages.values()
     )
     faults = outages_module.recoveries_of(case)
-    lengths_s = [round(outage.length_s, 4) for outage in unplanned if not outage.is_doubtful]
+    lengths_s = [round(outage.length_s, 4) for outage in unplanned]
     recovery = RecoveryTime(
         after_s=after_s,
         at_least_s=at_least_s,
@@ -144,14 +144,15 @@ def _with_dependence(case: Case, result: Assessment) -> Assessment:
         for impact in impacts
     ]
     evidence = result.evidence | {"depended_on": sorted({name for impact in impacts for name in impact.fault.members})}
-    if result.verdict == UNKNOWN and impacts[-1].healed_s >= case.outages.requests.end_s:
+    has_stayed_away = impacts[-1].healed_s >= case.outages.requests.end_s
+    if result.verdict == UNKNOWN and has_stayed_away:
         result = result.with_headline(result.headline.with_diagnosis(USE_ALL_NODES))
     return replace(result, evidence=evidence, observations=(*result.observations, *observed))
 
 
 def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     """Check that every request name, and the users' writes, recovered from each fault."""
-    accounting, latency, last = Accounting(case), case.latency or LatencyStore(), impacts[-1]
+    accounting, latency, last = Accounting(case), case.outages.requests.latency, impacts[-1]
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
@@ -173,7 +174,7 @@ def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     findings, unserved = [of_requests], list(unserved_users(case))
     observations += unserved
     writes = recovery_of_writes(case, last.bound_s)
-    if writes and writes.finding.effect == VALID and not by_name:
+    if writes and writes.finding.effect == VALID and not by_name:  # the client reports no requests
         findings = [writes.finding]
     elif writes and writes.finding.effect in FAILING and writes.finding.rank <= of_requests.rank:
         observations.append(_observation_of(writes.finding))
@@ -349,7 +350,7 @@ def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
     if latency.evidence.role_of(name) is not Role.REQUEST:
         return bool(latency.count_in(Role.REQUEST, OK, since_s)) or not latency.count_in(Role.REQUEST, FAILED, since_s)
     errors = latency.evidence.seconds_observed(ACCEPTED_ERRORS, name).total()
-    return not errors or errors < latency.outcomes(name)[OK]
+    return not errors or errors < latency.outcomes(name)[OK]  # a group of names has no outcomes
 
 
 def recorded_types(case: Case) -> set[str]:
@@ -402,7 +403,7 @@ def _failed_recovery(case: Case, names: set[str]) -> Finding:
     if worst.state is State.FAILS and not worst.is_late and not outages_module.logout_in(case, impact, worst):
         convicted = {name for name, _, outage in found if outage.state is State.FAILS and not outage.is_late}
         down = convicted | set(_only_failing(case, impact))
-        if down != alike or (worst.reason and len(down) > 1):
+        if down != alike or (worst.reason and len(down) > 1):  # a reason has the counts of one name
             sentence = _describe_together(case, impact, sorted(down))
     reason = sentence
     if (probe_s := impact.fault.figures.get("probe_ack_s")) is not None:
@@ -447,11 +448,11 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
 
 def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
     """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
-    healed = [fault.healed_ns for fault in case.faults if fault.took_effect and fault.healed_ns is not None]
+    healed = [fault.healed_ns for fault in case.fault_periods if fault.healed_ns is not None]
     call, ret, is_ok = _writes(case)
     if not healed or not len(call):
         return None
-    last = max(healed)
+    last, stalls = max(healed), case.outages.requests.latency.evidence.stalls
     bound_ns = int(bound_s * NS_PER_S)
     # A write that had waited through the outage counts as well as a new one.
     ended_after = (ret >= last) & (ret != NEVER)
@@ -477,7 +478,7 @@ def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
         finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal")
     elif is_after_load or watched_s * NS_PER_S < chance_ns:
         finding = Finding.of(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it")
-    elif case.latency and took_s - case.latency.evidence.stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
+    elif took_s - stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
         text = f"no write succeeded within {bound_s:g} s of the last heal, but the generator stalled then"
         finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, text, REPEAT_WITHOUT_STALLS, subject=_WRITES)
     elif tried:
@@ -491,11 +492,12 @@ def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
 
 def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, bound_s: float) -> Finding:
     """Judge writes of which none succeeded within the bound. `took_s` is infinite if none did later."""
-    if watched_s < bound_s and took_s == math.inf:
+    if watched_s < bound_s:
         text = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
         return replace(_unproven(case, text), subject=_WRITES)
     text = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
-    if case.latency and case.workloads == [LEDGER] and (cause := case.impacts[-1].script_cause(case.latency, "")):
+    uses_script_client = case.workloads == [LEDGER]
+    if uses_script_client and (cause := case.impacts[-1].script_cause(case.outages.requests.latency, "")):
         return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"{text}, but {cause.omission.value.text}", subject=_WRITES)
     if took_s < math.inf:
         late = outages_module.late_recovery(took_s, bound_s).with_prefix("writes ")
@@ -505,10 +507,10 @@ def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, boun
 
 def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
     """Return the call, the return and the success of the users' writes in all workloads."""
-    history, activity = case.outline, case.events.activity
+    history, activity, latency = case.outline, case.events.activity, case.outages.requests.latency
     writes, others = history.is_write, activity.changes
-    if case.latency is not None and case.latency.operations():
-        others = others & (activity.call <= (case.latency.end_ns or np.inf))  # draining a queue is no user's write
+    if latency.operations():
+        others = others & (activity.call <= (latency.end_ns or np.inf))  # draining a queue is no user's write
         others = others & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
     return (
         np.concatenate([history.call[writes], activity.call[others]]),
@@ -551,4 +553,5 @@ def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowled
     # No write is recorded if the script fails before its block, for example when it connects.
     is_routine = load.all_users is not None and len(sent) > ON_START_REQUESTS * load.all_users
     expected = len(sent) * (end_ns - last_ns) / max(last_ns - int(sent.min()), NS_PER_S)
-    return is_routine and is_long_ago and last_ns >= first_ns - NS_PER_S and expected >= MISSING_REQUESTS
+    worked_until_fault = last_ns >= first_ns - NS_PER_S
+    return is_routine and is_long_ago and worked_until_fault and expected >= MISSING_REQUESTS
