@@ -1,0 +1,1 @@
+"""What the checks and outages.csv make of the outages that were found."""

@@ -1,0 +1,167 @@
+"""Why a name is not known to have recovered from a fault, and what the user can do about it."""
+
+from dataclasses import replace
+
+import pytest
+
+from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
+from swarmproof.judge.checks.availability import outages
+from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.periods import STALLED
+from swarmproof.judge.outages.reconnects import Omission, ScriptCause
+from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
+from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.phases import BY_HAND
+from swarmproof.records.service.interruptions import InterruptionKind
+from tests.ground_truth.simulator.scenario import LOGIN, READ, WRITE
+from tests.ground_truth.simulator.user import TICK
+from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.results.cases import (
+    BRIEF,
+    DOWN,
+    LATE,
+    NEVER,
+    START_S,
+    UNDECIDED,
+    Sent,
+    fault,
+    incident,
+    ns,
+    outage,
+    recorded,
+    scheduled,
+    slowdown,
+    unserved,
+    with_impact,
+)
+
+#: The run had no run time, and ended its load by itself.
+AUTOMATIC = {"ending": {"cap_s": 60}}
+REPEATED = {"plan": {"fault": [{"every": "20s"}]}}
+QUIET = incident(10, symptom=STALLED)
+
+
+def advice(case):
+    headline = checked(case).headline
+    return f"{headline.sentence}; {headline.next_step}"
+
+
+@pytest.mark.parametrize(
+    ("run", "step"),
+    [
+        ({"end_s": 15}, "use -t 35s"),
+        ({}, "use -t 145s"),
+        ({"end_s": 145}, "add users"),
+        (AUTOMATIC, "add users"),
+        ({"ending": {"cause": BY_HAND}}, "let the load run"),
+        (REPEATED | {"end_s": 15}, "list single faults"),
+        (REPEATED, "use -t"),
+        ({"end_s": 15, "load": scheduled("5 for 15s")}, "work until 30 s"),
+        ({"load": scheduled("5 for 30s")}, "last 145 s, with longer stages"),
+        (AUTOMATIC | {"faults": [fault(10, None)]}, "give the fault an end"),
+        ({"faults": [fault(10, 31)]}, "beyond the heal"),
+        ({"faults": [fault(10, 31, figures={"away_s": 2})]}, "use -t"),
+        ({"load": {"has_shape": True}}, "load shape"),
+        ({"load": {"stages_s": 30}}, "stages of the rate"),
+        ({"load": scheduled("5") | {"stages_s": 30}}, "use -t"),
+    ],
+)
+def test_the_advice_for_a_longer_load_changes_what_ended_it(run, step):
+    assert step in outages.how_to_decide(recorded(**run))
+
+
+@pytest.mark.parametrize(
+    ("found", "fact"),
+    [
+        (UNDECIDED, "if that may be usual"),
+        (replace(UNDECIDED, script_cause=ScriptCause(Omission.TIMEOUT, 0)), "a timeout well below 10 s"),
+        (replace(UNDECIDED, script_cause=ScriptCause(Omission.CALLS, 0)), "; lower --breaker-reset"),
+        (replace(UNDECIDED, has_planned_silence=True), "that class work until"),
+        (replace(UNDECIDED, may_be_idle=True), "sent_at"),
+        (replace(UNDECIDED, has_ceased=True), "script no longer sends"),
+        (outage(State.OPEN, QUIET), "these streams"),
+        (outage(State.OPEN), "if that may be usual"),
+        (DOWN, "why it still fails"),
+        (outage(State.FAILS, incident(10, 12), QUIET), "these streams"),
+        (outage(State.FAILS, QUIET, reason="failed 7 times"), "7 times"),
+        (replace(DOWN, stuck_since_s=START_S + 11), "timeout="),
+    ],
+)
+def test_the_advice_follows_from_the_symptom(found, fact):
+    assert fact in advice(with_impact(recorded(), {READ: found}))
+
+
+@pytest.mark.parametrize("has_ceased", [False, True])
+def test_pushes_that_ceased_point_to_the_server(has_ceased):
+    case = with_impact(recorded(Sent(TICK, role=Role.PUSH)), {TICK: replace(UNDECIDED, has_ceased=has_ceased)})
+    assert ("stopped pushing" in advice(case)) == has_ceased
+
+
+@pytest.mark.parametrize(("end_s", "fact"), [(15, "3.0 s after the last heal"), (11.5, "before the fault was healed")])
+def test_an_early_end_is_dated_from_the_heal(end_s, fact):
+    assert fact in advice(recorded(Sent(fails=(10, NEVER)), end_s=end_s))
+
+
+@pytest.mark.parametrize(
+    ("run", "has_resumed", "is_advised"),
+    [({}, False, True), ({}, True, False), ({"end_s": 90}, False, False), (AUTOMATIC, False, False)],
+)
+def test_a_longer_run_is_advised_if_the_server_may_still_be_starting(run, has_resumed, is_advised):
+    case = with_impact(recorded(**run), {READ: replace(DOWN, has_resumed=has_resumed)})
+    assert ("use -t" in advice(case)) == is_advised
+
+
+def test_a_late_recovery_is_not_timed_by_a_name_that_stayed_down():
+    late, _ = outages.of_impacts(with_impact(recorded(), {READ: LATE, WRITE: DOWN}))
+    assert (late.kind, "13.0 s" in late.text) == (kinds.LATE_RECOVERY, True)
+
+
+def test_names_that_work_do_not_hide_that_the_others_hang():
+    assert "timeout=" in advice(with_impact(recorded(), {WRITE: replace(DOWN, stuck_since_s=START_S + 11)}))
+
+
+@pytest.mark.parametrize(("has_resumed", "verdict"), [(True, VALID), (False, INVALID)])
+def test_overload_excuses_a_late_recovery_only_after_a_relapse(has_resumed, verdict):
+    case = with_impact(recorded(tolerate=["overload"]), {READ: replace(LATE, has_resumed=has_resumed)})
+    assert checked(case).verdict == verdict
+
+
+def test_an_outage_is_observed_from_when_it_began():
+    (found,) = outages.of_impacts(with_impact(recorded(), {READ: outage(State.WORKS, incident(11, 13))}))
+    assert (found.kind, found.from_ns, found.to_ns) == (kinds.OUTAGE, ns(11), ns(13))
+
+
+@pytest.mark.parametrize(("statuses", "is_rejected"), [(45, True), (44, False)])
+def test_4xx_statuses_must_cover_the_failures_before_the_fault_and_after_the_deadline(statuses, is_rejected):
+    case = recorded(Sent(end_s=10, fails=(0, 1)), Sent(begin_s=10, fails=(10, NEVER)))
+    case.latency.evidence.client_errors[READ] = statuses
+    assert ("4xx" in advice(case)) == is_rejected
+
+
+@pytest.mark.parametrize(
+    ("fails", "found", "is_blamed"),
+    [((10, NEVER), DOWN, True), ((10, 12), DOWN, False), ((10, 25), LATE, False)],
+    ids=["fails", "hangs", "recovers"],
+)
+def test_a_logout_explains_only_lasting_failures(fails, found, is_blamed):
+    redirected = unserved(WRITE, InterruptionKind.REDIRECT, destination="/login")
+    users = UserRecovery(present=5, unserved=2, redirected=2)
+    case = with_impact(recorded(Sent(fails=fails)), {LOGIN: BRIEF, READ: found}, unserved=[redirected], users=users)
+    assert ("2 of 5 users were redirected to /login" in advice(case)) == is_blamed
+
+
+@pytest.mark.parametrize(
+    ("run", "slow", "verdict", "fact"),
+    [
+        ({}, {}, INVALID, "slowdown_factor = 150"),
+        ({}, {"after_s": 15.0}, INVALID, "13.0 s after the heal"),
+        ({}, {"is_falling": True}, INVALID, "run longer"),
+        (AUTOMATIC, {"is_falling": True}, INVALID, "recovery_within_s"),
+        ({}, {"doubt": SlowdownDoubt.UNSENT}, UNKNOWN, "at the end (p50 2.0 s, against 20 ms"),
+        ({}, {"doubt": SlowdownDoubt.UNSENT, "after_s": 15.0}, UNKNOWN, "after the deadline"),
+    ],
+)
+def test_the_advice_for_a_slowdown_follows_from_its_course(run, slow, verdict, fact):
+    case = with_impact(recorded(**run), slowdowns=slowdown(**slow))
+    assert checked(case).verdict == verdict
+    assert fact in advice(case)
