@@ -175,6 +175,7 @@ def test_the_longest_wait_is_that_of_an_unusually_slow_request(name, usual_s, to
         pytest.param([Sent(fails=(11, 12))], 20, 2, id="errors"),
         pytest.param([Sent(fails=(11, 12))], 11.5, None, id="errors that may be the next fault's"),
         pytest.param([Sent(begin_s=9, fails=(10, 10.5))], None, None, id="errors that may precede the fault"),
+        pytest.param([Sent(fails=(10, 10.5))], None, 1, id="some errors"),
         pytest.param([Sent(end_s=11)], None, 2, id="a silence"),
         pytest.param([Sent(end_s=12)], None, None, id="a silence after the fault"),
         pytest.param([Sent(end_s=7), Sent(READ, 8, 11)], None, None, id="a silence like an earlier one"),

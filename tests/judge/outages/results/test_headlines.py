@@ -174,7 +174,8 @@ def test_accepted_errors_alone_show_no_recovery(errors, verdict):
 
 
 def test_all_names_together_can_show_a_recovery():
-    assert checked(with_impact(recorded(), {READ: UNTRIED, ALL_NAMES: BRIEF})).verdict == VALID
+    check = checked(with_impact(recorded(), {READ: UNTRIED, ALL_NAMES: BRIEF}))
+    assert (check.verdict, list(map(names_in, check.not_checked))) == (VALID, [{READ}])
 
 
 @pytest.mark.parametrize("healed_s", [12, 31])

@@ -13,11 +13,10 @@ from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.phases import BY_HAND
 from swarmproof.records.service.interruptions import InterruptionKind
-from tests.ground_truth.simulator.scenario import LOGIN, READ, WRITE
+from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.ground_truth.simulator.user import TICK
 from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
-    BRIEF,
     DOWN,
     LATE,
     NEVER,
@@ -75,7 +74,7 @@ def test_the_advice_for_a_longer_load_changes_what_ended_it(run, step):
     [
         (UNDECIDED, "if that may be usual"),
         (replace(UNDECIDED, script_cause=ScriptCause(Omission.TIMEOUT, 0)), "a timeout well below 10 s"),
-        (replace(UNDECIDED, script_cause=ScriptCause(Omission.CALLS, 0)), "; lower --breaker-reset"),
+        (replace(UNDECIDED, script_cause=ScriptCause(Omission.CALLS, 0)), "showed no recovery in time"),
         (replace(UNDECIDED, has_planned_silence=True), "that class work until"),
         (replace(UNDECIDED, may_be_idle=True), "sent_at"),
         (replace(UNDECIDED, has_ceased=True), "script no longer sends"),
@@ -131,7 +130,7 @@ def test_an_outage_is_observed_from_when_it_began():
     assert (found.kind, found.from_ns, found.to_ns) == (kinds.OUTAGE, ns(11), ns(13))
 
 
-@pytest.mark.parametrize(("statuses", "is_rejected"), [(45, True), (44, False)])
+@pytest.mark.parametrize(("statuses", "is_rejected"), [(45, True), (44, False), (40, False)])
 def test_4xx_statuses_must_cover_the_failures_before_the_fault_and_after_the_deadline(statuses, is_rejected):
     case = recorded(Sent(end_s=10, fails=(0, 1)), Sent(begin_s=10, fails=(10, NEVER)))
     case.latency.evidence.client_errors[READ] = statuses
@@ -144,9 +143,9 @@ def test_4xx_statuses_must_cover_the_failures_before_the_fault_and_after_the_dea
     ids=["fails", "hangs", "recovers"],
 )
 def test_a_logout_explains_only_lasting_failures(fails, found, is_blamed):
-    redirected = unserved(WRITE, InterruptionKind.REDIRECT, destination="/login")
+    redirected = unserved(READ, InterruptionKind.REDIRECT, destination="/login")
     users = UserRecovery(present=5, unserved=2, redirected=2)
-    case = with_impact(recorded(Sent(fails=fails)), {LOGIN: BRIEF, READ: found}, unserved=[redirected], users=users)
+    case = with_impact(recorded(Sent(), Sent(WRITE, fails=fails)), {WRITE: found}, unserved=[redirected], users=users)
     assert ("2 of 5 users were redirected to /login" in advice(case)) == is_blamed
 
 

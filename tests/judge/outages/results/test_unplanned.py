@@ -76,6 +76,7 @@ def test_lasting_refusals_may_be_intended_unless_a_fault_came_first(status, faul
             case.latency.evidence.note_overload(READ, ns(at_s))
     its_kind, text = observed(case, incident(15, end_s))
     assert (its_kind, "intended" in text) == (kind, kind == kinds.OPEN_OUTAGE)
+    assert ("--tolerate overload" in text) == (kind == kinds.OPEN_OUTAGE and status == 429)
 
 
 def test_earlier_refusals_do_not_excuse_a_hang():
