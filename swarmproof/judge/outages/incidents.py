@@ -111,7 +111,13 @@ def _hang_during(name: str, line: Availability, gap: Gap) -> Incident | None:
         return None
     half_s = (gap.before - gap.after) / 2
     waits = [wait[:2] for wait in line.waits_in(gap.after, gap.before) if wait.last_s - wait.first_s >= half_s]
-    return next(outages_around(name, line, waits), None)
+    return next((hang for hang in outages_around(name, line, waits) if not _is_isolated_timeout(hang, line)), None)
+
+
+def _is_isolated_timeout(outage: Incident, line: Availability) -> bool:
+    """Whether it is one or two timeouts, after which the name was not requested again."""
+    is_given_up = not outage.has_ended and outage.symptom == HUNG and outage.last_s < line.end_s - RELAPSE_S
+    return is_given_up and line.counts(int(outage.series_s), int(line.end_s)).failed < MIN_FAILURES
 
 
 def _beside_shortage(incident: Incident, latency: LatencyStore) -> Incident:
@@ -163,18 +169,12 @@ def _outages(
             late, took_us = latency.histogram(None, start_s=int(line.end_s + LATE_S)), outage.length_s * US_PER_S
             waiting = late.above(took_us / 2).total - late.above(took_us + US_PER_S).total
             is_proven &= waiting >= min(requests.load.all_users or 2, 2)
-        if (
-            not outage.has_ended
-            and outage.symptom == HUNG
-            and (waited_s := outage.last_s - outage.series_s) < RELAPSE_S
-        ):
+        waited_s = outage.last_s - outage.series_s
+        if not outage.has_ended and outage.symptom == HUNG and waited_s < RELAPSE_S:
             # The end of the load may have cut off requests that were only as slow as earlier ones.
             is_proven &= waited_s >= STALL_FACTOR * line.histogram(worked, first).max_us / US_PER_S
         found = replace(outage, is_suspicion=not is_proven, is_cold_start=first <= worked)
-        is_given_up = not outage.has_ended and outage.symptom == HUNG and outage.last_s < line.end_s - RELAPSE_S
-        if is_given_up and line.counts(first, int(line.end_s)).failed < MIN_FAILURES:
-            found = replace(found, has_ended=True, end_s=outage.last_s)  # a timeout, and it was not requested again
-        yield found
+        yield replace(found, has_ended=True, end_s=outage.last_s) if _is_isolated_timeout(outage, line) else found
 
 
 def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iterator[Incident]:
@@ -252,6 +252,6 @@ def _merge_into(found: list[Incident], incident: Incident) -> bool:
 def _accounts_for(outage: Incident, gap: Gap) -> bool:
     """Whether an outage covers a gap, or so much of it that the rest is an ordinary pause of the name."""
     covered = (min(outage.end_s, gap.before) - max(outage.begin_s, gap.after + 1)) / (gap.before - gap.after - 1)
-    if not gap.is_final and covered > 0 and gap.missing * (1 - covered) < MISSING_REQUESTS <= gap.missing:
+    if not gap.is_final and gap.missing * (1 - covered) < MISSING_REQUESTS <= gap.missing:
         return True
     return outage.begin_s <= gap.after + RELAPSE_S and outage.end_s >= gap.before - RELAPSE_S
