@@ -205,6 +205,7 @@ class Availability(Timeline):
         #: The seconds with a success, in order.
         self.good = [at_s for at_s, counts in self.seconds.items() if counts.ok]
         first = self.good[0] if self.good else self.usual_until
+        # A cold server's failures are not usual, unless the baseline has nothing but the warm-up.
         if self.failures_in(first, warm_s) and self.counts(math.ceil(warm_s), self.usual_until).ok:
             first = math.ceil(warm_s)
         early = (burst for burst in self.failures_in(first, self.usual_until) if burst.ended_s < self.usual_until)
@@ -215,7 +216,7 @@ class Availability(Timeline):
         """The interval before a rare push is no time in flight, and must not hide the successes of other names."""
         names = {name for name in self.request_names if name}
         pushes = names & self.latency.evidence.intervals
-        if not pushes or len(names) == 1:
+        if not pushes:
             return self.usual_s
 
         def p99_s(some: Iterable[str]) -> float:
@@ -346,7 +347,7 @@ class Availability(Timeline):
                     sends.append((first_s, last_s, count))
                 elif ending == Ending.WITHDRAWN:
                     successes.append((first_s, last_s, -count))
-                if first_sent_s < first_s and ending in (Ending.SUCCEEDED, Ending.ABANDONED):
+                if first_sent_s < first_s:  # only a request that has waited keeps the time at which it was sent
                     others.append(burst)
             if latency.has_bursts and name not in latency.evidence.intervals:
                 others[earlier:] = self._without_polling(name, others[earlier:], begin_s, usual_until)
@@ -393,6 +394,7 @@ class Availability(Timeline):
         for burst in interruptible(bursts):
             stalls = self.stalls.long(burst.first_sent_s, burst.last_ended_s) if _took_s(burst) else []
             is_failure = burst.ending in _FAILING
+            # A call that blocked the generator and then failed may have waited for the server.
             if not stalls or (is_failure and any(stall.is_blocking for stall in stalls)):
                 yield burst
                 continue
@@ -402,7 +404,8 @@ class Availability(Timeline):
             )
             worked_s = self.successes.after(dated.first_sent_s)
             is_excused = is_failure and _took_s(dated) <= stalled_s and worked_s < math.inf
-            if is_excused or (dated != burst and _took_s(burst) > stalled_s):
+            is_shortened_wait = dated != burst and _took_s(burst) > stalled_s
+            if is_excused or is_shortened_wait:
                 sent_s, ended_s, ending = burst.first_sent_s, burst.last_ended_s, None if is_excused else burst.ending
                 self.held_up.append(Sign(sent_s, min(ended_s, worked_s), burst.requests, sent_s, ended_s, ending))
             if not is_excused:

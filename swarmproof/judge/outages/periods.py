@@ -124,6 +124,7 @@ def outages_around(
         parts = _split(line, signs, cuts_s)
         for part in parts:
             first_s, last_s, needed = part[0].first_s, _last_s(part), successes_needed(line, part, LUCK)
+            # One success does not show that a server has stopped crashing.
             proof = max(needed, successes_needed(line, signs, LUCK)) if part is parts[-1] else 1
             has_ended = _resumed_s(line, first_s, last_s + blur_s * (proof > 1), proof) < line.end_s + LATE_S
             has_failed = not all(sign.has_stalled for sign in part)
@@ -184,7 +185,8 @@ def _split(line: Availability, signs: list[Sign], cuts_s: Sequence[float]) -> li
     for sign in signs[1:]:
         pause_s = sign.first_s - reached_s - 2 * line.blur_s
         has_worked = pause_s >= STALLED_S and line.successes.between(reached_s, sign.first_s) >= needed
-        if has_worked or (pause_s > HANGS_S and any(reached_s < at_s <= sign.first_s + GAP_S for at_s in cuts_s)):
+        has_new_cause = pause_s > HANGS_S and any(reached_s < at_s <= sign.first_s + GAP_S for at_s in cuts_s)
+        if has_worked or has_new_cause:
             parts.append([])
         parts[-1].append(sign)
         reached_s = max(reached_s, sign.last_s)

@@ -66,8 +66,7 @@ class Timeline:
 
     def histogram(self, first: int | None, stop: int | None, kind: str = RESPONSE) -> Histogram:
         """Return the response or service times of the requests that ended in these seconds."""
-        parts = [self.latency.histogram(name, kind, first, stop) for name in self.request_names]
-        return parts[0] if len(parts) == 1 else merge(parts)
+        return merge([self.latency.histogram(name, kind, first, stop) for name in self.request_names])
 
     def baseline(self, at_ns: int) -> tuple[int, int]:
         """Return the period of up to `BASELINE_S` before a moment in which the load was running, in nanoseconds."""

@@ -112,7 +112,8 @@ class Demand:
             return None  # the users' interruptions have its exact times
         # A late push neither fails nor hangs, so its gap is all that shows of the fault, however light the load.
         is_held_up = is_with_fault and not gap.is_final and self._latency.evidence.role_of(name) is Role.PUSH
-        if not (is_with_fault and gap.is_final and is_busy):
+        has_ceased_with_fault = is_with_fault and gap.is_final and is_busy  # even if its users ended or slept
+        if not has_ceased_with_fault:
             if self._load_paused(members, gap) or not (meanwhile or ((is_busy or is_held_up) and gap.is_sudden)):
                 return None
             if not meanwhile and self._users_moved_on(members, gap):
@@ -182,6 +183,7 @@ class Demand:
             return "the users kept trying to connect"
         is_unobserved = not self.reports_failures(names[0])
         for other in latency.operations():
+            # The name's failures may be in another row: that of the connections, or any of a foreign client.
             if any(latency.outcomes(other)[1:3]) and (is_unobserved or latency.evidence.is_connection_attempt(other)):
                 ok, *failed, _ = latency.outcomes(other, gap.after + 1, gap.before)
                 is_new = not any(latency.outcomes(other, gap.after - _RECENT_S, gap.after)[1:3])
@@ -222,9 +224,9 @@ class Demand:
         usually = self._count(USERS_ASLEEP, since, gap.after + 1) / max(gap.after + 1 - since, 1)
         have_slept = asleep >= self._count(USERS_QUIET, first, gap.before) and asleep > usually * (gap.before - first)
         have_read = self._has_data(max(first, gap.before - RELAPSE_S), gap.before + 1)
-        return ((have_slept or have_read) and all(map(self.reports_failures, names))) or self._others_took_over(
-            names, gap
-        )
+        # The users of a client that hides its failures may sleep between failed attempts.
+        is_resting = (have_slept or have_read) and all(map(self.reports_failures, names))
+        return is_resting or self._others_took_over(names, gap)
 
     def _others_took_over(self, names: Sequence[str], gap: Gap) -> bool:
         """Whether names that had been rare replaced the missing requests, or alone filled most of the gap."""

@@ -153,11 +153,11 @@ def _stalls(
             proof = undecided if falls_quiet else _UNUSUAL
             proof = proof if later.is_regular or not for_events else _SUSPECT
         elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
-            proof = undecided
+            proof = undecided  # data never came again, and no earlier wait was nearly as long
         elif length_s >= HANG_FACTOR * usual_s(key, 0.5):
-            proof = _SUSPECT
+            proof = _SUSPECT  # several pauses are each other's p99
         elif not for_events and key.outcome == ANSWERED and p99_s == math.inf and _is_disturbed(period, disturbed):
-            proof = _UNUSUAL
+            proof = _UNUSUAL  # it met a fault, and no other wait shows that it is usual
         else:
             continue
         least_s = max(_LEAST_S, STALL_FACTOR * p99_s if p99_s < math.inf else 0)

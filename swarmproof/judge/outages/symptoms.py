@@ -57,6 +57,7 @@ def failing_unexpectedly(line: Availability, *, is_whole_load: bool) -> dict[Per
     seconds = line.active(worked + 1, int(line.end_s) + 1)
     edge = 0 if line.usual.failed else 1  # a small part of the seconds on each side may belong to it
     proven = [(first - edge, end + edge) for first, end in _failing(line, seconds, line.at(worked), is_expected=False)]
+    # A name that was down at the start has only later requests to compare with.
     if (early := line.active(0, worked)) and worked - max(early[0], line.begin_s) >= 2:
         failed, later = line.counts(0, worked).failed, line.counts(worked + 1, worked + _AROUND_S)
         if failed >= MIN_FAILURES and ((later.failed + 1) / (sum(later) + 2)) ** failed < BY_CHANCE:
@@ -64,6 +65,7 @@ def failing_unexpectedly(line: Availability, *, is_whole_load: bool) -> dict[Per
     suspected = failures_within(line, _failing_suspiciously(line, seconds, edge))
     whole = failures[0].first_s, failures[-1].last_s
     is_in_a_row = line.successes.firsts[0] < whole[0] and not line.successes.between(*whole)
+    # A single failure may be an outage if nothing else was sent that could show the server up.
     if is_in_a_row and (is_whole_load or len(failures) > 1):
         suspected.append(whole)
     return dict.fromkeys(suspected, False) | dict.fromkeys(failures_within(line, proven), True)
@@ -103,8 +105,6 @@ def _failing(
 
 def _end_of_excess(line: Availability, seconds: Sequence[int], begin: int, limit: float) -> int:
     """Return the index at which the failures beyond the share `limit`, summed from `begin`, reach their maximum."""
-    if not line.at(seconds[begin]).failed:
-        return begin
     total, most, stop = 0.0, 0.0, begin
     for place in range(begin, len(seconds)):
         ok, failed = line.at(seconds[place])
@@ -165,7 +165,8 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
             others = merge([earlier, line.usual_times(stop, stop + _AROUND_S)])
             # Several hangs are each other's p99, so the first must not make the next look usual.
             is_rare = wait.took_s >= HANG_FACTOR * others.percentile_us(90) / US_PER_S
-            if not (is_rare or is_shared) or (resumed_s < math.inf and others.total < _LEAST_SAMPLES):
+            is_answered_without_baseline = resumed_s < math.inf and others.total < _LEAST_SAMPLES
+            if not (is_rare or is_shared) or is_answered_without_baseline:
                 continue
             is_proven = bool(is_last_proven) or _is_long(wait, others, patience_s, has_resumed=has_resumed)
             if not is_proven and has_resumed and held < 2 and line.latency.outcomes(None, first + 1, stop - 2)[0]:
@@ -183,7 +184,8 @@ def held_together(line: Availability) -> Iterator[Period]:
     ends_s = [wait.ended_s for wait in slow]
     for first_s, last_s in joined((end_s, end_s + STALLED_S) for end_s in ends_s):
         held = slow[bisect_left(ends_s, first_s) : bisect_left(ends_s, last_s)]
-        if last_s - first_s < HANGS_S and last_s < line.end_s and count_of(held) >= MIN_FAILURES:
+        is_one_moment = last_s - first_s < HANGS_S
+        if is_one_moment and last_s < line.end_s and count_of(held) >= MIN_FAILURES:
             first = min(held, key=lambda wait: wait.sent_s)
             earlier = line.usual_times(int(first.sent_s) - _AROUND_S, int(first.sent_s))
             if _is_long(first, earlier, HANGS_S, has_resumed=True):
