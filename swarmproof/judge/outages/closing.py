@@ -12,8 +12,8 @@ from itertools import pairwise
 from typing import Final
 
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
-from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, State, only_slows
+from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, State, only_slows
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
@@ -47,6 +47,8 @@ class Closing:
         if faults:
             last = faults[-1]
             self._over_s = last.healed_s if last.healed_s < requests.end_s else last.injected_s + HANGS_S
+        #: Later outages are relapses. Without a fault, the first outage takes its place.
+        self._healed_s = faults[-1].healed_s if faults else min((outage.end_s for outage in self._outages), default=0)
 
     @cached_property
     def whole(self) -> Availability:
@@ -76,16 +78,16 @@ class Closing:
     @cached_property
     def relapses(self) -> dict[str, list[Incident]]:
         """By name, the outages that came and went since the last heal, if it is too early to say that they stopped."""
-        if not self._faults or any(outage.last_s < self._faults[0].first for outage in self._outages):
+        if self._faults and any(outage.last_s < self._faults[0].first for outage in self._outages):
             return {}
         by_name: dict[str, list[Incident]] = defaultdict(list)
         for outage in self._outages:
-            if outage.begin_s > self._faults[-1].healed_s and outage.symptom in (FAILED, HUNG):
+            if outage.begin_s > self._healed_s and outage.symptom in (FAILED, HUNG):
                 by_name[outage.name].append(outage)
         found = {}
         for name, outages in by_name.items():
             pauses_s = (later.first_s - earlier.last_s for earlier, later in pairwise(outages))
-            worked_s = max([outages[0].first_s - self._over_s, *pauses_s])
+            worked_s = max([outages[0].first_s - self._healed_s, *pauses_s])
             is_recent = self._requests.end_s - outages[-1].last_s < 2 * worked_s
             if is_recent and worked_s < _STABLE_S and not self._requests.expects_outages(name):
                 found[name] = outages
@@ -121,12 +123,13 @@ class Closing:
             yield _doubt(ALL_NAMES if len(self._names) > 1 else self._names[0], failures, counts, end_s)
 
     def _flapping(self) -> Iterator[Incident]:
+        deadline_s = self._faults[-1].deadline_s if self._faults else self._healed_s + self._requests.bound_s
         for name, outages in self.relapses.items():
             first, last = outages[0], outages[-1]
             failed = sum(outage.symptom == FAILED for outage in outages)
-            if last.last_s > self._faults[-1].deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
+            if last.last_s > deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
                 bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
-                doubt = f"had {len(outages)} more outages after the heal"
+                doubt = f"had {len(outages)} more outages after the {'heal' if self._faults else 'first'}"
                 yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, chance=float(failed < MIN_FAILURES))
 
     def _of_names(self, since_s: float, down: set[str]) -> list[Incident]:
@@ -204,9 +207,40 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
             outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
             outage.state = State.WORKS
         else:
-            outage.state, outage.reason = State.OPEN, f"failed in {late.failed} of its requests after the deadline"
+            outage.state, outage.reason = State.OPEN, _failed_late(late.failed)
             # Failures that may be ordinary miss no `recovery` limit either.
             outage.incidents = [replace(part, is_suspicion=part.first_s > deadline_s) for part in outage.incidents]
+
+
+def lingering_until_s(impact: Impact, whole: Availability) -> float:
+    """Return when the failures after the heal were over; 0 if the server may also fail without a fault."""
+    since_s, deadline_s = impact.healed_s + HANGS_S, impact.deadline_s
+    until_s = impact.next_s - HANGS_S  # later requests may have met the next fault
+    failures = whole.failures_in(since_s, until_s)
+    if whole.usual.failed or not failures or failures[0].first_s > deadline_s:
+        return 0.0
+    gaps = pairwise([since_s, *(burst.first_s for burst in failures)])
+    after_recovery_s = [end_s for begin_s, end_s in gaps if whole.successes.between(begin_s, end_s) >= ENOUGH]
+    if after_recovery_s and (count_of(failures) < MIN_FAILURES or after_recovery_s[-1] > deadline_s):
+        return 0.0
+    # A short baseline misses ordinary failures. Those would go on.
+    over_s = failures[-1].last_s + GAP_S
+    chance = chance_of(whole.usual.plus(whole.between(over_s, until_s)), whole.between(since_s, over_s))
+    return over_s if failures[-1].first_s <= deadline_s or chance < LUCK else 0.0
+
+
+def doubt_lingering_failures(impact: Impact, timeline: Callable[[str], Availability]) -> None:
+    """Failures that linger past the deadline convict no name, but the recovery was not shown in time."""
+    if any(outage.state in (State.FAILS, State.OPEN) for outage in impact.outages.values()):
+        return
+    for name in (name for name, until_s in impact.harmed_until_s.items() if until_s > impact.deadline_s):
+        if late := count_of(timeline(name).failures_in(impact.deadline_s, impact.lingering_until_s)):
+            outage = impact.outages.setdefault(name, Outage(State.OPEN, late, [], has_resumed=True))
+            outage.state, outage.reason = State.OPEN, _failed_late(late)
+
+
+def _failed_late(count: int) -> str:
+    return f"failed in {count} of its requests after the deadline"
 
 
 def reopen_between_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:

@@ -16,7 +16,6 @@ from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
     IDLE,
-    MIN_FAILURES,
     Incident,
     Period,
     failures_within,
@@ -170,6 +169,8 @@ class Impact:
     resumed_s: float = 0.0
     #: By name, until when single requests may have been harmed. This raises only the upper bound of the recovery.
     harmed_until_s: dict[str, float] = field(default_factory=dict)
+    #: Until when requests failed after the heal, even if they are too few for an outage of any one name.
+    lingering_until_s: float = 0.0
     #: When the next fault began.
     next_s: float = math.inf
     bound_s: float = RECOVERY_BOUND_S
@@ -308,16 +309,17 @@ def examine(
         if worked_s < math.inf and not only_slows(impact.fault):
             harmed_s = [*_harmed(line, impact, had_outage=stop > first), *_trickle(line, impact, name)]
             harmed_s += [wait.last_s for wait in _held_up_in_outage(line, impact, incidents[first:stop])]
-            harmed_s += [burst.last_s for burst in _failures_after_heal(line, whole, impact)]
+            harmed_s += [burst.last_s for burst in line.failures_in(impact.healed_s, impact.lingering_until_s)]
             impact.harmed_until_s[name] = max(harmed_s, default=0.0)
 
 
 def _was_caught_by_next_fault(line: Availability, impact: Impact, incident: Incident) -> bool:
-    """Whether the name had worked again, and these requests were only in flight when the next fault began."""
+    """Whether the name had worked again, and only ordinary failures or requests in flight preceded the next fault."""
     if not max(impact.next_s - HANGS_S, _first_until_s(line, impact)) < incident.first_s:
         return False
     failures = line.failures_in(incident.first_s - line.blur_s, impact.next_s)
-    return incident.last_s > impact.next_s and all(burst.ended_s > impact.next_s for burst in failures)
+    were_in_flight = all(burst.ended_s > impact.next_s for burst in failures)
+    return incident.last_s > impact.next_s and (were_in_flight or line.usual.failed > 0)
 
 
 def _troubles(line: Availability, impact: Impact) -> Iterator[Period]:
@@ -449,15 +451,6 @@ def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator
         is_released = is_long and abs(wait.ended_s - impact.healed_s) < IN_FLIGHT_S
         if wait.ending == Ending.SUCCEEDED and (is_held or is_released):
             yield wait.ended_s
-
-
-def _failures_after_heal(line: Availability, whole: Availability, impact: Impact) -> list[Sign]:
-    """Return the failures of a brief or partial relapse, which may be too few for an outage of any one name."""
-    until_s = impact.next_s - HANGS_S  # later requests may have met the next fault
-    fails_anyway = whole.usual.failed or whole.failures_in(impact.deadline_s, until_s)
-    if fails_anyway or count_of(whole.failures_in(impact.healed_s + HANGS_S, until_s)) < MIN_FAILURES:
-        return []
-    return line.failures_in(impact.healed_s, until_s)
 
 
 def _trickle(line: Availability, impact: Impact, name: str) -> Iterator[float]:

@@ -17,7 +17,13 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW
-from swarmproof.judge.outages.closing import Closing, reopen_between_waves, weigh_late_failures
+from swarmproof.judge.outages.closing import (
+    Closing,
+    doubt_lingering_failures,
+    lingering_until_s,
+    reopen_between_waves,
+    weigh_late_failures,
+)
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
@@ -157,6 +163,8 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
     dials = [name for name in latency.rows_in(Role.CONNECT) if together and name not in together]
     whole, pushes = timeline([*together, *dials]), latency.rows_in(Role.PUSH)
     disturbed = [(impact.begin_s, impact.healed_s) for impact in impacts]
+    for impact in impacts:
+        impact.lingering_until_s = lingering_until_s(impact, whole)
     for name in tracked("analysing outages", requests.names):
         stalls = find_stalls(latency.evidence.streams, name, disturbed, generator=latency.evidence.stalls)
         stalls = [stall for stall in stalls if not stall.is_suspicion]
@@ -182,6 +190,7 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
         reopen_between_waves(impact, kept_timeline)
+        doubt_lingering_failures(impact, kept_timeline)
     _add_raised_calls(impacts, latency)
     _add_script_causes(impacts, requests, Clients(requests.info.to_json(), ()))
 

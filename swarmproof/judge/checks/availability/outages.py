@@ -253,10 +253,7 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
                 f"{tolerate_options('unrecovered', [name])}; otherwise {SEE_EXAMPLES}",
             )
         elif not incident.has_ended:
-            # A later fault has a deadline of its own, so its time does not count.
-            pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
-            until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
-            if until_s - min(incident.first_s, incident.series_s) >= case.recovery_bound_s:
+            if _unexcused_s(case, incident) >= case.recovery_bound_s:
                 kind, message = LASTING_OUTAGE, Message(f"{text}, past the deadline of {case.recovery_bound_s:g} s")
             elif case.outages.requests.planned.is_silent(_names_of(case, [name]), incident.end_s - RELAPSE_S, math.inf):
                 text = f"{in_words(name)} had worked, then {_symptom(case, incident)} until its class was done"
@@ -266,6 +263,17 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
         yield Observation.from_message(
             kind, name, message, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s)
         )
+
+
+def _unexcused_s(case: Case, incident: Incident) -> float:
+    """Return how long an outage lasted beside the faults, each of which has a separate deadline."""
+    pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
+    until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
+    since_s = min(incident.first_s, incident.series_s)
+    for impact in case.impacts:
+        if impact.begin_s < since_s + case.recovery_bound_s:
+            since_s = max(since_s, impact.healed_s)
+    return until_s - since_s
 
 
 def _symptom(case: Case, incident: Incident) -> str:
