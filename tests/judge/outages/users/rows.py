@@ -91,6 +91,7 @@ class Run:
     #: How many of the 80 orders before the fault led to the login page.
     usual_logins: int = 0
     tolerate: Sequence[str] = ()
+    thresholds: dict[str, str] = field(default_factory=dict)
 
     def requests(self):
         recorder, latency = LatencyRecorder(), LatencyStore(None, ns(1))
@@ -111,7 +112,7 @@ class Run:
         if self.stall:
             evidence.stalls.record(Stall(*self.stall, self.stall[1] - self.stall[0]))
         facts = {"load": {"start_ns": ns(1), "end_ns": ns(self.end_s)}, "tolerate": list(self.tolerate)}
-        return Requests(latency, RunInfo.from_json(facts), self.end_s)
+        return Requests(latency, RunInfo.from_json(facts | {"thresholds": self.thresholds}), self.end_s)
 
     def impacts(self, requests=None):
         requests = requests or self.requests()

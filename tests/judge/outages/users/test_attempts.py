@@ -108,6 +108,7 @@ def test_what_a_user_does_after_a_single_failure_decides(case, expected):
     {
         "once": (run(failures(15)), "untried"),
         "once, and the name is down": (run(failures(15), outages={ORDER: outage(39, has_ended=False)}), "unserved"),
+        "between other replies, and then no more": (run(served(failures(10, 15, 6, has_relapsed=True))), "served"),
         "twice": (run(failures(13, 15, 2), served(failures(11))), "unserved served"),
         "twice, as did a user that recovered": (run(failures(13, 15, 2), served(failures(15))), "untried served"),
         "until an early ramp-down": (run(failures(10, 18, 9, ending=EXCUSED, end_s=18)), "untried"),
