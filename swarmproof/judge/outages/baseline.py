@@ -51,9 +51,10 @@ def shows_recovery(baseline: Counts, closing: Counts) -> bool:
     if closing.share <= baseline.share + MIN_SHARE or (closing.failed == 1 and closing.ok >= ENOUGH):
         return closing.ok > 0
     chance = chance_of(baseline, closing)
-    if not baseline.failed and closing.failed >= _PERSISTENT and chance < _SUSPICIOUS:
+    has_begun_to_fail = not baseline.failed and closing.failed >= _PERSISTENT and chance < _SUSPICIOUS
+    if has_begun_to_fail:
         return False
-    if chance < LUCK:
+    if chance < LUCK:  # with many requests, even a small rise is certain
         return closing.share <= tolerated_share(baseline) and support(baseline, closing) > 0
     half_lost = (1 + baseline.share) / 2
     is_better_than_half = closing.share < half_lost and _deviance(closing, half_lost) > _LUCKY_G
@@ -64,11 +65,10 @@ def shows_recovery(baseline: Counts, closing: Counts) -> bool:
 def support(baseline: Counts, closing: Counts) -> float:
     """Weigh the evidence that a server is as good as before against that it has lost a fifth of its successes.
 
-    It is the logarithm of their likelihood ratio, scaled to count the successes if nothing ever failed.
+    It is the logarithm of their likelihood ratio, scaled to count the successes if nothing ever failed. There must be
+    at least one request.
     """
     both = baseline.plus(closing)
-    if not both.ok:
-        return 0.0
     # The likeliest share of successes before such a loss solves a quadratic equation.
     square, linear = KEPT * sum(both), both.ok * (1 + KEPT) + baseline.failed + KEPT * closing.failed
     before = (linear - math.sqrt(max(linear**2 - 4 * square * both.ok, 0))) / (2 * square)
@@ -84,7 +84,7 @@ def chance_of(baseline: Counts, later: Counts) -> float:
     for moved in range(min(baseline.failed, later.ok)):
         term *= (baseline.failed - moved) * (later.ok - moved) / (later.failed + moved + 1) / (baseline.ok + moved + 1)
         total += term
-        if term <= total * BY_CHANCE:
+        if term <= total * BY_CHANCE:  # the rest is negligible, and may have millions of terms
             break
     return total
 

@@ -69,11 +69,8 @@ class Awaited(NamedTuple):
         return f"{self.what.value} of {name_some(self.names)}" if self.names else self.what.value
 
 
-def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_recovery: bool = True) -> Awaited | None:
-    """Return what a load whose faults are over still waits for; None if the evidence has decided.
-
-    Without `times_late_recovery`, it does not wait to see whether a name that missed the deadline comes back.
-    """
+def awaited(requests: Requests, faults: Sequence[FaultRecord]) -> Awaited | None:
+    """Return what a load whose faults are over still waits for; None if the evidence has decided."""
     if not (impacts := windows_of(faults, requests)):
         return None
     now_s, deadline_s = requests.end_s, max(map(_deadline_s, impacts))
@@ -91,15 +88,14 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     last, closing = found.impacts[-1], found.closing
     slowdowns = [slow for impact in found.impacts for slow in impact.slowdowns.values() if not slow.is_in_time]
     slowdowns = [slow for slow in slowdowns if not is_tolerated(slow.name, requests)]
-    is_too_slow = any(slow.misses_deadline for slow in slowdowns)
     unsettled = [slow for slow in slowdowns if _is_unsettled(slow, last, requests)]
     watch_s = MAX_CLOSING_S if any(slow.is_falling for slow in unsettled) else LATE_WATCH_S
     normal = wait(Wait.NORMAL_TIMES, [slow.name for slow in unsettled], watch_s)
-    if unsettled and not normal.is_capped and (times_late_recovery or not is_too_slow):
+    if unsettled and not normal.is_capped:
         return normal
-    if (missed := list(_missed(found))) or is_too_slow:
+    if (missed := list(_missed(found))) or any(slow.misses_deadline for slow in slowdowns):
         late = wait(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
-        return late if late.names and times_late_recovery and not late.is_capped else None
+        return late if late.names and not late.is_capped else None
     # Under a fault that stays, no amount of failures convicts.
     cap_s = MAX_CLOSING_S if last.healed_s < now_s and not _stands_still(closing.whole) else LATE_WATCH_S
     doubts = {name: outage for name, outage in last.outages.items() if outage.state in (State.OPEN, State.FAILS)}
@@ -113,7 +109,7 @@ def awaited(requests: Requests, faults: Sequence[FaultRecord], *, times_late_rec
     trying = (users for impact in found.impacts for users in impact.unserved if not users.have_given_up)
     names = [requests.subject_of(users.example.name) for users in trying if not users.served_s]
     unserved = wait(Wait.RECOVERY, [name for name in names if not requests.expects_no_recovery(name)], LATE_WATCH_S)
-    if unserved.names and times_late_recovery and not unserved.is_capped:
+    if unserved.names and not unserved.is_capped:
         return unserved
     if closing.relapses:
         return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
@@ -183,6 +179,7 @@ def _lacking(closing: Closing, deadline_s: float, bound_s: float) -> Iterator[st
 
 
 def _has_enough(line: Availability, since_s: float, wanted: int) -> bool:
+    """Whether it has so many successes. Beside failures it needs more, unless more could not change the comparison."""
     counts, failures = line.between(since_s, math.inf), line.failures_in(since_s, math.inf)
     if not failures or counts.ok < wanted:
         return counts.ok >= wanted

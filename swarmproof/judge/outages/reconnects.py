@@ -54,7 +54,7 @@ def script_cause(
     dials = [dial for dial in latency.rows_in(Role.CONNECT) if not row or dial.startswith(f"{row.partition(' ')[0]} ")]
     if cause := _open_breaker(latency, row, seconds, grace):
         return cause
-    if row and (is_http(row) or row in dials):
+    if row and (is_http(row) or row in dials):  # neither needs an earlier connection
         return None
 
     def attempts(outcome: int, since_s: float) -> list[int]:
@@ -86,7 +86,7 @@ def _open_breaker(
 ) -> ScriptCause | None:
     """The breaker is no excuse if a call that it let through after the deadline failed too."""
     (begin_s, stop), (healed_s, deadline_s) = seconds, grace
-    if healed_s >= stop or not any(latency.refused.count(name, int(healed_s), stop) for name in (row, UNNAMED)):
+    if not any(latency.refused.count(name, int(healed_s), stop) for name in (row, UNNAMED)):
         return None
     names = latency.operations() if latency.refused.count(UNNAMED) else latency.refused.operations()
     failed_s = max(_failures_by_second(latency, names, int(begin_s), stop), default=begin_s)
@@ -101,7 +101,7 @@ def earlier_overload(
     A server that admitted more before the first fault, at `begin_s`, has not recovered.
     """
     since_s, stop = late
-    if since_s >= stop or not is_overloaded(latency, names, int(since_s), stop):
+    if not is_overloaded(latency, names, int(since_s), stop):
         return None
     return None if _has_lower_limit(latency, int(begin_s), late) else ScriptCause(Omission.PACE, begin_s)
 
@@ -113,7 +113,7 @@ def _has_lower_limit(latency: LatencyStore, fault_s: int, late: tuple[float, int
     """
     limited = list(latency.evidence.overloads)
     refusals = latency.evidence.overloads_of(limited)
-    if min(refusals) < fault_s:
+    if min(refusals) < fault_s:  # the load had already exceeded it
         return False
     admitted = Timeline(latency, limited)
     refusing = [at_s for at_s in refusals if int(late[0]) <= at_s < late[1]]

@@ -231,14 +231,13 @@ def test_the_load_does_not_wait_long_for_times_that_stay_the_same() -> None:
 
 
 def test_the_load_waits_only_for_what_it_still_lacks() -> None:
-    def wait(*harms, times_late_recovery=True, **more):
+    def wait(*harms, **more):
         found = played(*harms, **more).case
-        return awaited(found.outages.requests, found.faults, times_late_recovery=times_late_recovery)
+        return awaited(found.outages.requests, found.faults)
 
     assert wait(slow(10, 32)).what is Wait.NORMAL_TIMES
     draining = (slow(at_s, at_s + 1, 0.8 - at_s / 1000) for at_s in range(10, 55))
     assert wait(*draining, run_time_s=55).what is Wait.NORMAL_TIMES
-    assert not wait(slow(), times_late_recovery=False)
     assert not wait(slow(10, 28), loads=(USERS, Load(1, (6, 6), (WRITE,))))
     assert not wait(slow(10, 25), faults=(PAUSE, Fault(27, 28)), run_time_s=44)
     assert not wait(slow(10, 22), run_time_s=27.05)
