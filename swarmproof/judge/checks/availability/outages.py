@@ -136,7 +136,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         if all(other.stuck_since_s is not None for other in alike):
             seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
             step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
-        if end_s < impact.deadline_s + LATE_WATCH_S and not outage.has_resumed and case.info.ending.cap_s is None:
+        was_cut_short = end_s < impact.deadline_s + LATE_WATCH_S and case.info.ending.cap_s is None
+        if was_cut_short and not outage.has_resumed:  # the server may still have been starting
             step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
         return Message(f"did not recover: {seen}", step)
     if end_s >= last.deadline_s:
@@ -307,7 +308,7 @@ def _describe(case: Case, incident: Incident) -> str:
 
 def _ends_in_overload(case: Case, incident: Incident) -> bool:
     """Whether an outage that began before any fault still consists of refusals at a rate limit or at capacity."""
-    if incident.has_ended or any(impact.begin_s <= incident.first_s for impact in case.impacts):
+    if incident.has_ended or _follows_fault(case, incident):
         return False
     until_s = min(incident.last_s, case.outages.requests.end_s)  # a rare request may not be sent near the end
     return _is_overloaded(case, [incident.name], max(incident.begin_s, until_s - case.recovery_bound_s), until_s)
@@ -323,9 +324,11 @@ def _names_of(case: Case, subjects: Sequence[str]) -> list[str]:
 
 def _was_only_rejected(case: Case, incident: Incident) -> bool:
     """Whether, before any fault, the server blamed the client for every failure. Only the user knows who is right."""
-    if incident.symptom != FAILED or any(impact.begin_s <= incident.first_s for impact in case.impacts):
-        return False
-    return _are_rejected(case, [incident.name])
+    return incident.symptom == FAILED and not _follows_fault(case, incident) and _are_rejected(case, [incident.name])
+
+
+def _follows_fault(case: Case, incident: Incident) -> bool:
+    return any(impact.begin_s <= incident.first_s for impact in case.impacts)
 
 
 def _are_rejected(case: Case, subjects: Sequence[str], impact: Impact | None = None) -> bool:
@@ -339,10 +342,10 @@ def _are_rejected(case: Case, subjects: Sequence[str], impact: Impact | None = N
 
 
 def _script_cause(case: Case, incident: Incident) -> ScriptCause | None:
-    if case.latency is None or incident.has_ended:
+    if incident.has_ended:
         return None
-    grace = incident.begin_s, incident.begin_s + case.recovery_bound_s
-    return script_cause(case.latency, incident.name, (incident.begin_s, int(incident.end_s) + 1), grace)
+    latency, grace = case.outages.requests.latency, (incident.begin_s, incident.begin_s + case.recovery_bound_s)
+    return script_cause(latency, incident.name, (incident.begin_s, int(incident.end_s) + 1), grace)
 
 
 def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> Message | None:
@@ -399,7 +402,7 @@ class Recovery(NamedTuple):
 def recoveries_of(case: Case) -> list[FaultRecovery]:
     """Return the recovery time of each fault. Unless an unplanned outage was longer, the slowest is `recovery_of`."""
     latency = case.outages.requests.latency
-    if not (case.impacts and only_holds(latency)):
+    if not only_holds(latency):
         return list(map(recovery_from, attributed(case.impacts, Clients(case.info.to_json(), latency.operations()))))
     times_s: dict[int, float] = {}
     for found in reconnections(case):
@@ -413,14 +416,14 @@ def recoveries_of(case: Case) -> list[FaultRecovery]:
 
 def recovery_of(case: Case) -> Recovery:
     """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
-    impacts = case.impacts
-    if impacts and only_holds(case.outages.requests.latency):
+    impacts, latency = case.impacts, case.outages.requests.latency
+    if impacts and only_holds(latency):
         back_s = max((found.after_s or math.inf for found in reconnections(case)), default=math.inf)
         if back_s == math.inf:
             return Recovery(None, " was not measured", 0.0)
         return Recovery(round(back_s, 4), " (at most, until the users were connected again)", 0.0)
     outages = [one for one in case.unplanned_outages if not one.is_doubtful]
-    has_worked = case.latency is not None and case.latency.outcomes()[0] > 0
+    has_worked = latency.outcomes()[0] > 0
     misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
     if not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
@@ -472,12 +475,13 @@ def _hangs_in_stalls(case: Case) -> Iterator[tuple[float, Message]]:
 
 def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, Message]]:
     """Yield the most that each unmeasured outage can have lasted, and its sign. Trouble of `settled` is expected."""
-    if case.latency is not None and (period_s := longest_unconfirmed_s(case.latency)):
+    latency = case.outages.requests.latency
+    if period_s := longest_unconfirmed_s(latency):
         yield period_s, Message(describe_unconfirmed(period_s))
-    for begin_s, end_s in refusing_periods(case.outages.requests.latency):
+    for begin_s, end_s in refusing_periods(latency):
         if not any(impact.outages and impact.first <= begin_s <= impact.deadline_s for impact in case.impacts):
             yield end_s - begin_s + 2, Omission.CALLS.value  # it may fill most of the seconds on either side
-    for name in names_with_ages(case.outages.requests.latency):
+    for name in names_with_ages(latency):
         text = f"{name} has response times that began before the load, which can hide a hang"
         yield math.inf, Message(text, "record the age of a message with a Metric, and not as a response time")
     yield from _hangs_in_stalls(case)
@@ -486,7 +490,8 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         yield math.inf, Message(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:
         name, is_expected = incident.name, incident.name in settled
-        if not (incident.is_suspicion or incident.is_doubtful) or (is_expected and incident.symptom != SILENT):
+        is_uncertain = incident.is_suspicion or incident.is_doubtful  # the others are part of `recovery_of`
+        if not is_uncertain or (is_expected and incident.symptom != SILENT):
             continue
         text = _describe(case, incident)
         if not incident.has_ended and incident.symptom in (FAILED, SILENT):
@@ -497,11 +502,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         step = "" if is_expected else f"if it is expected, add {tolerate_options('outages', [name])}"
         if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
             step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
-        elif (
-            incident.is_suspicion
-            and case.latency
-            and case.latency.evidence.stalls.long(incident.begin_s, incident.end_s)
-        ):
+        elif incident.is_suspicion and latency.evidence.stalls.long(incident.begin_s, incident.end_s):
             text, step = f"{text} or a stall of the generator", REPEAT_WITHOUT_STALLS
         yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)
 

@@ -79,6 +79,11 @@ def test_lasting_refusals_may_be_intended_unless_a_fault_came_first(status, faul
     assert ("--tolerate overload" in text) == (kind == kinds.OPEN_OUTAGE and status == 429)
 
 
+@pytest.mark.parametrize(("end_s", "kind"), [(18, kinds.OUTAGE), (NEVER, kinds.LASTING_OUTAGE)])
+def test_a_run_without_faults_is_checked_if_it_has_an_outage(end_s, kind):
+    assert [ruling.kind for ruling in checked(recorded(Sent(fails=(15, end_s)), faults=[])).rulings] == [kind]
+
+
 def test_earlier_refusals_do_not_excuse_a_hang():
     case = recorded(Sent(end_s=15, fails=(3, 4)), faults=[])
     case.latency.evidence.client_errors[READ] = 5

@@ -65,6 +65,12 @@ def test_writes_that_never_recover_can_be_tolerated(workload, subject, verdict, 
     assert [most_s for most_s, _ in liveness.doubts_of_writes(case)] == ([] if is_tolerated else [NEVER])
 
 
+@pytest.mark.parametrize(("writes", "is_leading"), [(RECOVERS, False), (BROKEN, True)])
+def test_writes_lead_before_requests_only_if_they_never_recover(writes, is_leading):
+    headline = liveness.assess(with_writes(recorded(TOO_LATE), writes)).headline
+    assert (headline.effect, headline.sentence.startswith(READ)) == (INVALID, not is_leading)
+
+
 def test_writes_that_recover_leave_no_doubt():
     assert list(liveness.doubts_of_writes(with_writes(recorded(), RECOVERS))) == []
 
