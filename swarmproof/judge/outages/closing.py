@@ -79,7 +79,7 @@ class Closing:
     def relapses(self) -> dict[str, list[Incident]]:
         """By name, the outages that came and went since the last heal, if it is too early to say that they stopped."""
         if self._faults and any(outage.last_s < self._faults[0].first for outage in self._outages):
-            return {}
+            return {}  # the server has outages without a fault too
         by_name: dict[str, list[Incident]] = defaultdict(list)
         for outage in self._outages:
             if outage.begin_s > self._healed_s and outage.symptom in (FAILED, HUNG):
@@ -99,7 +99,7 @@ class Closing:
         latency, end_s, faults = self._requests.latency, self._requests.end_s, self._faults
         since = int(self._over_s) or None
         if not any(latency.without_response[name] or any(latency.outcomes(name, since)[1:3]) for name in self._names):
-            return
+            return  # nothing has failed, so the timelines need not be read
         whole = self.whole
         if not whole.failures or not whole.good or (not faults and (whole.usual.failed or not whole.usual.ok)):
             return
@@ -158,7 +158,7 @@ class Closing:
         failures = line.failures_in(since_s, line.end_s)
         # Later ones were cut off, or of `on_stop`.
         failures = [burst for burst in failures if burst.ended_s < line.end_s]
-        if self._faults:
+        if self._faults:  # but one that had hung for longer than a recovery may take counts
             sent = line.failures_in(min(since_s, self._over_s), line.end_s - self._requests.bound_s)
             failures = sorted([*failures, *(burst for burst in sent if burst.ended_s >= line.end_s - IN_FLIGHT_S)])
         failures = [burst for burst in dict.fromkeys(failures) if burst not in explained]
@@ -170,6 +170,7 @@ class Closing:
             usual = Counts(usual.ok, 0)  # one or two failures do not show that so many are usual
         if not failures or shows_recovery(usual, counts) or have_stopped(line, failures, IN_A_ROW, _UNLIKELY):
             return False
+        # Without a fault, the loss must be large, and have begun before the window.
         return bool(self._faults) or (counts.share >= MIN_UNPLANNED_SHARE and bool(line.failures_in(0, since_s)))
 
 
@@ -181,7 +182,7 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
     for name, outage in missed.items():
         parts = [part for part in outage.incidents if part.last_s >= deadline_s]
         if whole.blur_s or not parts or any(part.symptom != FAILED for part in parts):
-            continue
+            continue  # a hang is never ordinary, and whole seconds are too coarse for these counts
         line, period = timeline(name), (max(deadline_s, parts[0].first_s), outage.last_s + GAP_S)
         late, together, closing = line.between(*period), whole.between(*period), line.between(deadline_s, next_s)
         if not late.failed or any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, period[1] - RELAPSE_S)):
@@ -191,8 +192,9 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
         beside = whole.between(over_s, next_s) if len(missed) > 1 else whole.between(deadline_s, next_s).minus(late)
         others = whole.usual.plus(beside)
         pairs = [(usual, late), (line.usual, closing), (others, together), (whole.usual, together)]
+        # After a recovery, the successes of other names interrupt a run of failures too.
         is_unbroken = not late.ok and not (outage.has_resumed and together.ok)
-        if not usual.failed and not late.ok:
+        if not usual.failed and not late.ok:  # it went from all successes to none
             pairs.append((others, late))
         chance = min(chance_of(*pair) for pair in pairs)
         is_flaky = bool(usual.failed or others.failed)
@@ -201,7 +203,7 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
         is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
         if is_proven or (is_unbroken and is_plain and not is_flaky):
             outage.chance = 0.0 if is_unbroken and together.failed >= IN_A_ROW else chance
-        elif is_flaky and chance > LUCK and outage.has_ended:
+        elif is_flaky and chance > LUCK and outage.has_ended:  # they are its ordinary failures
             last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
             early = (part for part in outage.incidents if part.first_s < deadline_s)
             outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
@@ -231,7 +233,7 @@ def lingering_until_s(impact: Impact, whole: Availability) -> float:
 
 def doubt_lingering_failures(impact: Impact, timeline: Callable[[str], Availability]) -> None:
     """Failures that linger past the deadline convict no name, but the recovery was not shown in time."""
-    if any(outage.state in (State.FAILS, State.OPEN) for outage in impact.outages.values()):
+    if impact.has_unmet_deadline:
         return
     for name in (name for name, until_s in impact.harmed_until_s.items() if until_s > impact.deadline_s):
         if late := count_of(timeline(name).failures_in(impact.deadline_s, impact.lingering_until_s)):

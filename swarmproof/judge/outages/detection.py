@@ -212,6 +212,11 @@ class Impact:
         return names or sorted({users.example.name for users in self.unserved if not users.served_s})
 
     @property
+    def has_unmet_deadline(self) -> bool:
+        """Whether some name missed the deadline, or may have."""
+        return any(outage.state in (State.FAILS, State.OPEN) for outage in self.outages.values())
+
+    @property
     def still_slow(self) -> list[str]:
         """The request names whose times were not seen to be normal again."""
         return [name for name, slow in self.slowdowns.items() if slow.after_s is None]
@@ -351,7 +356,8 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
         is_first = wait.sent_s <= first_until_s
         is_soon = wait.sent_s <= impact.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf
         is_endless = wait.ending == Ending.ABANDONED or wait.took_s >= impact.bound_s
-        if is_first or (is_hang(line, wait) and (is_soon or is_endless) and wait.first_s < line.end_s - HANGS_S):
+        is_before_shutdown = wait.first_s < line.end_s - HANGS_S
+        if is_first or (is_hang(line, wait) and (is_soon or is_endless) and is_before_shutdown):
             yield wait
 
 
@@ -368,6 +374,7 @@ def _held_up_in_outage(line: Availability, impact: Impact, incidents: Sequence[I
 
 
 def _stuck_since_s(line: Availability, impact: Impact, until_s: float) -> float | None:
+    """Return when the last harmed request was sent, if that was before the heal and none succeeded late."""
     signs = [*line.failures_in(0, until_s + GAP_S), *line.waits_in(0, until_s)]
     late = [sign for sign in signs if sign.ended_s >= impact.deadline_s]
     if not late or any(sign.ending == Ending.SUCCEEDED for sign in late):
@@ -405,7 +412,8 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
         return is_late and not is_brief_relapse and part.symptom != IDLE
 
     late = list(filter(misses_deadline, found))
-    if late and all(part.proven_until_s < deadline_s for part in late):
+    is_unproven = all(part.proven_until_s < deadline_s for part in late)
+    if late and is_unproven:
         outage.state, outage.may_be_idle = State.OPEN, any(part.idle_since_s < deadline_s for part in late)
         outage.has_stall_at_deadline = not outage.may_be_idle
     elif late:
@@ -438,7 +446,7 @@ def _is_deadline_in_stall(line: Availability, impact: Impact, incidents: Sequenc
 def _harmed(line: Availability, impact: Impact, *, had_outage: bool) -> Iterator[float]:
     """Yield the ends of requests that the fault may have harmed while others succeeded, as when one replica is down."""
     during = impact.first, min(impact.healed_s, impact.next_s)
-    if line.failures and line.failures[0].first_s >= impact.begin_s:
+    if line.failures and line.failures[0].first_s >= impact.begin_s:  # it had never failed before
         yield from (
             burst.last_s
             for burst in line.failures_in(*during)

@@ -88,7 +88,7 @@ class Outages:
             add_users(self.impacts, requests)
             add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
-        self.beside_faults = list(self._beside_faults())
+        self.beside_faults = list(beside_faults(self.incidents, self.impacts, requests))
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
 
     @cached_property
@@ -122,29 +122,31 @@ class Outages:
         _, failed, unanswered, _ = map(sum, zip(*(latency.outcomes(member, since) for member in names), strict=True))
         return 0 < failed < MIN_FAILURES and not unanswered and latency.outcomes(None, since)[OK] >= IN_A_ROW
 
-    def _beside_faults(self) -> Iterator[Incident]:
-        impacts, warm_s = self.impacts, self.requests.warm_s
-        begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
-        for found in self.incidents:
-            near = impacts[bisect_right(stops, found.first_s - 1) : bisect_right(begins_s, found.first_s + HANGS_S)]
-            is_push = self.requests.latency.evidence.role_of(found.name) is Role.PUSH
-            if is_push and any(_bounds_recovery(found, impact) for impact in near):
-                continue
-            if found.is_suspicion and self._are_dropped_listeners(found.name):
-                continue
-            # The warm-up of --reset-stats does not excuse a name that worked and then broke.
-            may_be_cold = found.is_suspicion or (found.has_ended and (found.is_cold_start or found.is_doubtful))
-            is_cold = may_be_cold and found.last_s <= warm_s + 1
-            if not is_cold and found.symptom != TOO_RARE and not any(_is_covered(found, impact) for impact in near):
-                yield found
 
-    def _are_dropped_listeners(self, name: str) -> bool:
-        """Whether waits for pushes failed only during faults. Their row has no successes, so the users decide."""
-        return self.requests.counts_only_failures(name) and all(
-            any(impact.users.has_victims and impact.first <= at_s <= impact.healed_s for impact in self.impacts)
-            for at_s, _, (_, failed, unknown, _) in self.requests.latency.counts_by_second(name)
-            if failed or unknown
-        )
+def beside_faults(incidents: Iterable[Incident], impacts: Sequence[Impact], requests: Requests) -> Iterator[Incident]:
+    """Yield the incidents that neither a fault nor the warm-up accounts for."""
+    begins_s, stops = [impact.begin_s for impact in impacts], [impact.stop for impact in impacts]
+    for found in incidents:
+        near = impacts[bisect_right(stops, found.first_s - 1) : bisect_right(begins_s, found.first_s + HANGS_S)]
+        is_push = requests.latency.evidence.role_of(found.name) is Role.PUSH
+        if is_push and any(_bounds_recovery(found, impact) for impact in near):
+            continue
+        if found.is_suspicion and _are_dropped_listeners(found.name, impacts, requests):
+            continue
+        # The warm-up of --reset-stats does not excuse a name that worked and then broke.
+        may_be_cold = found.is_suspicion or (found.has_ended and (found.is_cold_start or found.is_doubtful))
+        is_cold = may_be_cold and found.last_s <= requests.warm_s + 1
+        if not is_cold and found.symptom != TOO_RARE and not any(_is_covered(found, impact) for impact in near):
+            yield found
+
+
+def _are_dropped_listeners(name: str, impacts: Sequence[Impact], requests: Requests) -> bool:
+    """Whether waits for pushes failed only during faults. Their row has no successes, so the users decide."""
+    return requests.counts_only_failures(name) and all(
+        any(impact.users.has_victims and impact.first <= at_s <= impact.healed_s for impact in impacts)
+        for at_s, _, (_, failed, unknown, _) in requests.latency.counts_by_second(name)
+        if failed or unknown
+    )
 
 
 def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident], exact: UserHistory | None) -> None:
@@ -178,7 +180,8 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
         blackout = _blackout(impact, whole)
         # Nobody has to ask for a push, so the time without one is the server's.
         asked = {name: outage for name, outage in impact.outages.items() if name not in pushes}
-        if 0 < impact.resumed_s < end_s and all(outage.state is not State.WORKS for outage in asked.values()):
+        has_blackout_ended = 0 < impact.resumed_s < end_s
+        if has_blackout_ended and all(outage.state is not State.WORKS for outage in asked.values()):
             # The users went on to other names. Those may never have worked, so their failures convict nobody.
             examine(ALL_NAMES, whole, whole, [impact])
             if outage := impact.outages.get(ALL_NAMES):
@@ -218,7 +221,9 @@ def _begins_in(incident: Incident, impact: Impact) -> bool:
     if incident.first_s > impact.healed_s + 2 * incident.is_doubtful:
         return incident.is_doubtful and incident.symptom == FAILED  # those of the closing window
     is_in_time = incident.has_ended and incident.last_s < impact.deadline_s
-    return incident.is_doubtful and not is_in_time if only_slows(impact.fault) else incident.is_doubtful or is_in_time
+    if only_slows(impact.fault):
+        return incident.is_doubtful and not is_in_time
+    return incident.is_doubtful or is_in_time
 
 
 def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
@@ -232,7 +237,7 @@ def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
     healed_s = min(fault.healed_ns / NS_PER_S - GAP_S, impact.next_s, whole.end_s)
     end_s = (min(restarted_s, healed_s) if restarted_s > begin_s else healed_s) - whole.blur_s
     if (caught_up_s := whole.caught_up_s(impact.injected_s)) < end_s:
-        begin_s = max(begin_s, caught_up_s)
+        begin_s = max(begin_s, caught_up_s)  # a stalled generator reads earlier replies late
     if not begin_s + whole.blur_s < end_s <= (resumed_s := whole.successes.after(begin_s)):
         return []
     outages = outages_around(ALL_NAMES, whole, [(begin_s, begin_s)], [impact.begin_s, impact.next_s])
@@ -266,12 +271,11 @@ def _is_listed(incident: Incident, impact: Impact, spare_s: float = HANGS_S) -> 
 
 def _add_doubt(incident: Incident, impact: Impact, last: Impact) -> None:
     """A name shows no recovery until a silence that began under a fault, or its unexplained failures, have ended."""
+    is_one_name = incident.name not in (ALL_NAMES, RARE_NAMES)
     if incident.has_ended:
         if not _is_listed(incident, impact, RELAPSE_S):
             impact.is_blackout, impact.resumed_s = True, max(impact.resumed_s, incident.end_s)
-    elif incident.name not in (ALL_NAMES, RARE_NAMES) or {State.FAILS, State.OPEN}.isdisjoint(
-        outage.state for outage in last.outages.values()
-    ):
+    elif is_one_name or not last.has_unmet_deadline:  # otherwise that name explains the doubt about several
         if incident.symptom == FAILED:
             last.outages.setdefault(incident.name, Outage(State.OPEN, 0, [], has_resumed=True))
         outage = last.outages.get(incident.name)
@@ -291,7 +295,7 @@ def _add_raised_calls(impacts: Sequence[Impact], latency: LatencyStore) -> None:
     seconds = latency.evidence.raised_calls(*BROKEN_CALLS)
     for impact in impacts:
         last_s = max((at_s for at_s in seconds if impact.first <= at_s < impact.stop), default=0)
-        if last_s and not only_slows(impact.fault) and last_s > impact.resumed_s:
+        if not only_slows(impact.fault) and last_s > impact.resumed_s:
             impact.harmed_until_s[ALL_NAMES] = max(last_s + 1, impact.harmed_until_s.get(ALL_NAMES, 0))
 
 
@@ -300,6 +304,7 @@ def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: C
     restarts_s: tuple[float, ...] = ()
     for impact in impacts:
         fault = impact.fault
+        # After a restart in the last second, the users had no time to connect again.
         is_restart = (fault.ends_nodes or fault.kind in IN_TURN) and impact.healed_s < impact.stop - 1
         if is_restart and clients.hit_all_behind(fault, latency.evidence.destinations):
             restarts_s += (impact.begin_s + (0 if fault.kind in IN_TURN else fault.figures.get("away_s") or 0),)
@@ -334,6 +339,7 @@ def _bounds_recovery(incident: Incident, impact: Impact) -> bool:
 
 
 def _is_covered(incident: Incident, impact: Impact) -> bool:
+    """Whether it is the purpose of this fault, or is already reported among its outages."""
     if only_slows(impact.fault) and incident.has_ended and incident.last_s <= impact.deadline_s:
         return True
     outage = impact.outages.get(incident.name)

@@ -25,5 +25,6 @@ generation.py  a scenario for each seed
 corpus.py      the scenarios in pinned/, each of which needs some clause of the rules
 crowd.py       users with a handwritten script, for tests of single rules
 sketch.py      handwritten requests, for the same
+trace.py       requests at exact times, for a case on each side of one condition
 __main__.py    plays many seeds: `python -m tests.ground_truth.simulator --help`
 """
