@@ -1,10 +1,12 @@
 """What happens to the users of a route without a fault. An interruption like that shows nothing about a fault."""
 
 import math
+from collections import defaultdict
 from collections.abc import Sequence
 from functools import cached_property
 
 from swarmproof.core.units import US_PER_S
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.outages.detection import Impact
@@ -25,12 +27,33 @@ def ordinary_pause_s(
     return STALL_FACTOR * max(lengths_s, default=0.0)
 
 
+def stray_shares(requests: Requests, impacts: Sequence[Impact]) -> dict[str, float]:
+    """Return, by route, the share of all requests beside the faults that failed once in a row for their user."""
+    first, calm_s, latency = impacts[0].first, impacts[-1].deadline_s, requests.latency
+    total = sum(latency.outcomes(None, None, first)) + sum(latency.outcomes(None, int(calm_s)))
+    shares: dict[str, float] = defaultdict(float)
+    for row in interruptible(requests.interruptions):
+        is_single = row.kind is InterruptionKind.FAILURE and row.failures == row.users
+        if is_single and not first <= row.noticed_s <= calm_s:
+            shares[route_of(row.name)] += row.failures / max(total, 1)
+    return shares
+
+
 class Background:
-    """The `rows` have one class, kind, route and destination. `names` are the request names of that route."""
+    """The `rows` have one class, kind, route and destination. `names` are the request names of that route.
+
+    `stray_share` is the sum of the `stray_shares` of the other routes.
+    """
 
     def __init__(
-        self, rows: Sequence[Interruption], names: Sequence[str], requests: Requests, impacts: Sequence[Impact]
+        self,
+        rows: Sequence[Interruption],
+        names: Sequence[str],
+        requests: Requests,
+        impacts: Sequence[Impact],
+        stray_share: float,
     ) -> None:
+        self._stray_share = stray_share if rows[0].kind is InterruptionKind.FAILURE else 0.0
         self._rows, self._names, self._requests = rows, names, requests
         self._first, self._calm_s = impacts[0], impacts[-1].deadline_s
         self._line = Timeline(requests.latency, names)
@@ -72,7 +95,9 @@ class Background:
             earlier = sum(count for at_s, count in (seconds or {}).items() if int(self._requests.warm_s) <= at_s < stop)
         later = sum(row.failures for row in self._after)
         total = ok + failed + unknown + sum(self._line.outcomes(int(self._calm_s))[:3]) * bool(later)
-        return min((earlier + later) / max(total, 1), 1.0)
+        # A rare route may fail as often as the others do, and yet have no failure among its few requests.
+        unseen = min(self._stray_share, 1 / (total + 1))
+        return min(max((earlier + later) / max(total, 1), unseen), 1.0)
 
     @cached_property
     def last_served_s(self) -> int:

@@ -70,8 +70,16 @@ class FaultWindow:
         """Whether its users failed after the next fault too, and tried too seldom to show that they did in between."""
         if row.kind not in _ATTEMPTS or row.last_s < self.impact.next_s:
             return False
+        # Retries come in bursts, so the estimate below can find attempts at a time when nothing failed.
+        if row.kind is InterruptionKind.FAILURE and self._was_calm_before_next_fault:
+            return True
         between_s = self.impact.next_s - max(self.over_s, row.noticed_s)
         return (_attempts(row) - 1) * between_s <= MIN_FAILURES * (row.last_s - row.noticed_s)
+
+    @cached_property
+    def _was_calm_before_next_fault(self) -> bool:
+        ok, *others = self._requests.latency.outcomes(None, int(self._healed_s) + 1, self.impact.stop)
+        return ok > 0 and not any(others)
 
     def fates(self, rows: Sequence[Interruption], background: Background) -> Iterator[Fate]:
         """Yield those of one route's interruptions that this fault caused."""

@@ -9,9 +9,10 @@ from typing import NamedTuple
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, UNPLANNED, Impact, State, UnservedUsers
 from swarmproof.judge.outages.periods import STALLED, Incident
+from swarmproof.judge.outages.reconnects import earlier_overload
 from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.judge.outages.users.background import Background
+from swarmproof.judge.outages.users.background import Background, stray_shares
 from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
 from swarmproof.judge.outages.users.progress import ordinary_steps
 from swarmproof.records.measurements.load_account import LoadAccount
@@ -46,13 +47,18 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         if row.class_name in classes:
             groups[_group_of(row)].append(row)
     fates: dict[FaultWindow, list[Fate]] = defaultdict(list)
-    steps = set(ordinary_steps(requests, impacts))
+    steps, strays = set(ordinary_steps(requests, impacts)), stray_shares(requests, impacts)
     for (class_name, _, route, destination), rows in groups.items():
         if (class_name, route, destination) in steps:
             continue
-        background = Background(rows, names[route] or sorted({row.name for row in rows}), requests, impacts)
+        stray_share = sum(share for other, share in strays.items() if other != route)
+        background = Background(
+            rows, names[route] or sorted({row.name for row in rows}), requests, impacts, stray_share
+        )
         for window, within in _by_window(rows, windows).items():
             fates[window] += window.fates(within, background)
+            if background.is_clean:
+                _add_lingering_redirects(window.impact, within)
     pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
     for window in windows:
         impact, judged = window.impact, [*fates[window], *window.last_attempts(pending, fates[window])]
@@ -60,7 +66,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         impact.waiting = list(_waiting(fates[window]))
         counted = [fate for fate in judged if fate.row.class_name in staying]
         impact.users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, load)
-        _add_bounds(window, fates[window], requests)
+        _add_bounds(window, fates[window], requests, impacts[0].begin_s)
 
 
 def redirected_senders(impact: Impact, name: str, requests: Requests) -> list[Interruption]:
@@ -188,7 +194,19 @@ def _waiting(fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
         yield UnservedUsers(max(rows, key=lambda row: row.end_s), _users_left_with(rows))
 
 
-def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) -> None:
+def _add_lingering_redirects(impact: Impact, rows: Iterable[Interruption]) -> None:
+    """A user may meet a logout late, after a think time. A second redirect shows that the server was not back yet."""
+    for row in rows:
+        is_repeated = row.failures > row.users or (row.previous_s or 0) > impact.healed_s
+        if (
+            row.kind is InterruptionKind.REDIRECT
+            and is_repeated
+            and row.last_s <= min(impact.deadline_s, impact.next_s)
+        ):
+            impact.harmed_until_s[row.name] = max(impact.harmed_until_s.get(row.name, 0.0), row.last_s)
+
+
+def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests, first_fault_s: float) -> None:
     impact = window.impact
     by_name: dict[str, list[Fate]] = defaultdict(list)
     for fate in fates:
@@ -202,8 +220,13 @@ def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests) 
     for name, denied in by_name.items():
         until_s = max(fate.denied_s for fate in denied)
         is_prolonged = until_s > impact.healed_s + RELAPSE_S
-        if is_prolonged and (cause := impact.script_cause(requests.latency, name)):
-            until_s = cause.since_s
+        if is_prolonged:
+            latency, late = (
+                requests.latency,
+                (max(impact.healed_s, min(until_s, impact.stop) - impact.bound_s), impact.stop),
+            )
+            if cause := impact.script_cause(latency, name) or earlier_overload(latency, [name], first_fault_s, late):
+                until_s = cause.since_s
         if (outage := impact.outages.get(name)) and outage.script_cause:
             until_s = outage.script_cause.since_s
         least_s = max(_took_s(impact, fate.row, min(fate.denied_s, until_s)) for fate in denied)

@@ -1,0 +1,74 @@
+"""Which failures and redirects of single users count against a fault."""
+
+import itertools
+
+import pytest
+
+from tests.ground_truth.simulator.crowd import Crowd
+from tests.ground_truth.simulator.play import play
+from tests.ground_truth.simulator.properties import violations
+from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+
+pytestmark = pytest.mark.truth
+
+
+@pytest.mark.parametrize(
+    ("failed_reads_s", "late_writes_s", "is_redirected", "unserved"),
+    [
+        pytest.param({4}, {23}, False, 0, id="another route fails now and then"),
+        pytest.param({36}, {23}, False, 0, id="it does so only after the deadline"),
+        pytest.param(set(), {23}, False, 1, id="nothing else fails"),
+        pytest.param({25}, {23}, False, 1, id="it fails only before the deadline"),
+        pytest.param({4, 5}, {23}, False, 1, id="it had an outage"),
+        pytest.param({4}, set(range(23, 40, 3)), False, 1, id="too many for chance"),
+        pytest.param({4}, {23}, True, 1, id="failures explain no redirect"),
+    ],
+)
+def test_a_rare_route_may_fail_as_often_as_the_others(failed_reads_s, late_writes_s, is_redirected, unserved):
+    def script(user):
+        for at_s in itertools.count():
+            is_victim, is_down = user.number == 0 and at_s > 10, user.crowd.is_down
+            yield from user.request(READ, fails=is_down or (user.number == 1 and at_s in failed_reads_s))
+            if not is_victim:
+                yield from user.request(WRITE, fails=is_down)
+            elif is_down or at_s in late_writes_s:
+                yield from user.request(WRITE, fails=not is_redirected, leads_to="/login")
+            yield from user.sleep(at_s + 1.2 - user.now_s)
+
+    assert Crowd(script, users=4, faults=((10, 21.9),)).case().impacts[0].users.unserved == unserved
+
+
+@pytest.mark.parametrize(
+    ("redirected_s", "lingers"),
+    [({18}, False), ({17, 18}, True), ({15, 18}, True), ({4, 17, 18}, False), ({21, 22}, False)],
+)
+def test_the_recovery_lasts_until_a_users_second_redirect(redirected_s, lingers):
+    def script(user):
+        for at_s in itertools.count():
+            page = "/login" if user.number == 0 and at_s in redirected_s else ""
+            yield from user.request(READ, fails=user.crowd.is_down, leads_to=page)
+            yield from user.sleep(0.995)
+
+    impact = Crowd(script, users=3).case().impacts[0]
+    assert (impact.recovery_at_least_s < 3, impact.recovery_s >= 8) == (True, lingers)
+
+
+def test_users_that_exceed_a_rate_limit_anyway_miss_no_recovery_limit():
+    load = Load(10, names=(READ, "GET /cart", WRITE, "GET /receipt"), rate="4")
+    scenario = Scenario((load,), Server(0.05, limit=3), (Fault(12, 13),), (Harm(Effect.REFUSE, 12, 13),))
+    run = play(scenario._replace(stalls=((13.4, 13.9),), run_time_s=43, limits=("recovery<6s",), seed=106))
+    assert (violations(run), run.result.limits) == ([], (None,))
+
+
+@pytest.mark.parametrize("tries_between", [False, True])
+def test_retries_in_two_faults_do_not_show_an_outage_between_them(tries_between):
+    def script(user):
+        while True:
+            is_victim = user.number == 0 and 10 < user.now_s < 20
+            if not is_victim or user.crowd.is_down or tries_between:
+                for _ in range(4 if is_victim else 1):
+                    yield from user.request(READ, fails=is_victim or user.crowd.is_down)
+            yield from user.sleep(1 if is_victim else 0.5)
+
+    first = Crowd(script, users=4, faults=((10, 12), (18, 20))).case().impacts[0]
+    assert (first.recovery_at_least_s > 6) == tries_between
