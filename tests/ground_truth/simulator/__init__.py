@@ -20,6 +20,7 @@ server.py      answers requests, and logs them
 scripts.py     what the users of a `Load` do
 truth.py       what the server's log says; it does not import the product
 play.py        runs a scenario, ends its load and judges it
+blind_spots.py the harm that the manual does not promise to find
 properties.py  what must hold between the truth and the result
 generation.py  a scenario for each seed
 corpus.py      the scenarios in pinned/, each of which needs some clause of the rules

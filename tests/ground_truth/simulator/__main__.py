@@ -6,7 +6,13 @@ from collections import Counter, defaultdict
 
 from tests.ground_truth.simulator.generation import PUBLISHED_SEEDS, TUNING_SEEDS, generate
 from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.properties import LOWER_BOUND, UPPER_BOUND, violations
+from tests.ground_truth.simulator.properties import (
+    FALSE_VALID,
+    LOWER_BOUND,
+    UPPER_BOUND,
+    evident_violations,
+    violations,
+)
 from tests.ground_truth.simulator.scenario import to_plain
 from tests.ground_truth.simulator.truth import Health
 
@@ -16,12 +22,18 @@ ROWS = {
     Health.BROKEN: "stayed harmed",
     Health.UNCLEAR: "had trouble after the deadline that no request plainly met",
 }
-COLUMNS = ("runs", "VALID", "INVALID", "UNKNOWN", "time outside the bounds")
+HIDDEN_HARM, WRONG_TIME, HIDDEN_TIME = (
+    "false VALID in a blind spot",
+    "time outside the bounds",
+    "of these, in a blind spot",
+)
+COLUMNS = ("runs", "VALID", "INVALID", "UNKNOWN", HIDDEN_HARM, WRONG_TIME, HIDDEN_TIME)
+BOUNDS = {LOWER_BOUND, UPPER_BOUND}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("seeds", choices=("tuning", "published"), help="only `tuning` lists the violations")
+    parser.add_argument("seeds", choices=("tuning", "published"), help="only `tuning` lists the evident violations")
     parser.add_argument("count", type=int)
     parser.add_argument("--first", type=int, default=0)
     options = parser.parse_args()
@@ -29,12 +41,15 @@ def main() -> None:
     counts = defaultdict(Counter)
     for seed in seeds[options.first :][: options.count]:
         run = play(generate(seed))
-        violated = violations(run)
+        violated, evident = violations(run), evident_violations(run)
         row = counts[bool(run.scenario.faults), run.truth.health]
         row.update(["runs", run.result.verdict.upper()])
-        row[COLUMNS[-1]] += LOWER_BOUND in violated or UPPER_BOUND in violated
-        if violated and seeds is TUNING_SEEDS:
-            print(f"{seed}: {violated}", json.dumps(to_plain(run.scenario)), run.truth, run.result, sep="\n  ")
+        row[HIDDEN_HARM] += FALSE_VALID in violated and FALSE_VALID not in evident
+        if BOUNDS.intersection(violated):
+            row[WRONG_TIME] += 1
+            row[HIDDEN_TIME] += BOUNDS.isdisjoint(evident)
+        if evident and seeds is TUNING_SEEDS:
+            print(f"{seed}: {evident}", json.dumps(to_plain(run.scenario)), run.truth, run.result, sep="\n  ")
     for has_faults, heading in ((True, "after a fault, the server"), (False, "without a planned fault, the server")):
         print(f"\n| {heading} | {' | '.join(COLUMNS)} |\n|---|{'---|' * len(COLUMNS)}")
         for health, title in ROWS.items():

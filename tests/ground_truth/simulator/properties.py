@@ -1,7 +1,8 @@
 """What must hold between the truth of a run and the product's result."""
 
+from tests.ground_truth.simulator.blind_spots import evident_truth
 from tests.ground_truth.simulator.play import Run
-from tests.ground_truth.simulator.truth import Health
+from tests.ground_truth.simulator.truth import Health, Truth
 
 FALSE_INVALID = "a healthy server is never INVALID"
 FALSE_VALID = "a lasting harm is never VALID"
@@ -14,7 +15,18 @@ PRECISION_S = 0.2
 
 def violations(run: Run) -> list[str]:
     """Return the properties that the run violates."""
-    scenario, truth, result = run.scenario, run.truth, run.result
+    return _violated(run, run.truth)
+
+
+def evident_violations(run: Run) -> list[str]:
+    """Return those that no blind spot explains. None explains the conviction of a healthy server."""
+    found = violations(run)
+    evident = _violated(run, evident_truth(run.scenario, run.log, run.world.end_s)) if found else []
+    return [name for name in found if name in evident or name == FALSE_INVALID]
+
+
+def _violated(run: Run, truth: Truth) -> list[str]:
+    scenario, result = run.scenario, run.result
     slack_s = PRECISION_S + 3 * scenario.server.takes_s + (0 if scenario.has_bursts else 1)
     # Users that give up stay unserved, whatever the server does.
     keeps_trying = not any(load.after_failure for load in scenario.loads)

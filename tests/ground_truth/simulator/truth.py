@@ -60,7 +60,9 @@ def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
     else:
         is_lasting = any(until_s > end_s for _, until_s in troubles)
         health = Health.BROKEN if is_lasting else Health.LATE
-    return Truth(health, longest_s(harmed), longest_s(troubles), len(late))
+    # Without a fault, the clock starts with the first request that the trouble caught in flight.
+    caught_s = max((first_s - entry.sent_s for entry in log if entry.harm and not scenario.faults), default=0)
+    return Truth(health, longest_s(harmed), longest_s(troubles) + max(caught_s, 0), len(late))
 
 
 def _harmed_period(scenario: Scenario, entry: Entry, end_s: float) -> tuple[float, float] | None:
