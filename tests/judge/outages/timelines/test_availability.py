@@ -149,6 +149,7 @@ def test_replies_after_the_cutoff_show_no_recovery(part, failures, waits):
     "parts, failures, waits",
     {
         "as slow as the last reply": ([ok(7, took_s=2), failed(9, took_s=1.2)], [10.2], [(7, 9)]),
+        "long after a slow reply": ([ok(5, took_s=2), failed(9, took_s=1.2)], [9], [(5, 7), (9, 10.2)]),
         "after a timeout": ([failed(7, took_s=2), failed(9, took_s=1.2)], [7, 9], [(7, 9), (9, 10.2)]),
         "failed before the fault": ([ok(7, took_s=2), failed(9, took_s=0.5)], [9], [(7, 9), (9, 9.5)]),
         "answered after all": ([ok(7, took_s=2), ok(9, took_s=3)], [], [(7, 9), (9, 12)]),
@@ -239,6 +240,8 @@ def test_a_long_poll_waits_only_beyond_its_timeout(parts, failures, waits):
     "parts, held_s",
     {
         "always held": ([polls(0, 20)], 2),
+        "pushes": ([polls(0, 20), pushed(PAGE)], None),
+        "one hang in the baseline": ([ok(0, took_s=8), ok(8, 20, per_s=0.5)], None),
         "only slow": ([polls(0, 20, 0.5)], None),
         "in whole seconds": ([polls(0, 20), whole_seconds], None),
         "timeouts": ([failed(0, 20, per_s=0.5, took_s=2)], None),

@@ -80,6 +80,15 @@ STEPS = [f"GET /{letter}" for letter in "abcdefghijk"]
             [ok(0, 10, per_s=20), ok(5, took_s=0.9), ok(10, took_s=2), ok(12, 20)],
             [Seen(HUNG, 10, 12)],
         ),
+        "a wait that fills a gap, after a slow reply": (
+            [ok(0, 10), ok(5, took_s=0.9), ok(10, took_s=6), ok(16, 20)],
+            [Seen(HUNG, 10, 16)],
+        ),
+        "a brief wait in a gap": ([ok(0, 10), ok(15.6, took_s=0.5), ok(16.2, 20)], [Seen(SILENT, 10, 16)]),
+        "a short hang after one far slower reply": (
+            [ok(0, 10), ok(3, users=200), ok(5, took_s=0.9), ok(10, took_s=2), ok(12, 20)],
+            [Seen(HUNG, 10, 12)],
+        ),
         "held requests": (HELD, [suspected(HUNG, 10, 13)]),
         "held requests while an old generator lagged": ([*HELD, old_lag(12, 3)], []),
         "held requests that are the hang": ([*AROUND, ok(10, took_s=3, users=3)], [Seen(HUNG, 10, 13)]),
@@ -150,7 +159,7 @@ def test_a_hang_may_last_until_the_next_success():
 
 @cases("parts, begin_s", {"first sent after it": ([], 5), "worked before it": ([ok(0, 3)], 3)})
 def test_a_name_that_was_first_sent_after_a_fault_was_not_down_before(parts, begin_s):
-    (outage,) = find_incidents(requests_of([*parts, failed(6, 11), ok(11, 20)]), [START + 5])
+    (outage,) = find_incidents(requests_of([*parts, failed(6, 11), ok(11, 20)]), [START + 5, START + 15])
     assert (*since_start(outage.begin_s), outage.is_suspicion) == (begin_s, False)
 
 

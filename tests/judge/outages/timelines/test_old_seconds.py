@@ -34,6 +34,8 @@ def late_refusal(world):
     {
         "a success": ([ok(5)], None, [SUCCESS]),
         "an unknown outcome": ([ok(5), ok(5, outcome=latency.UNKNOWN)], None, [(Ending.FAILED, 5.5, 5.5), SUCCESS]),
+        "a failure": ([ok(5), failed(5)], None, [(Ending.FAILED, 5.5, 5.5), SUCCESS]),
+        "a slow reply": ([ok(2, took_s=3.2)], None, [(Ending.SUCCEEDED, 2.3, 5.5)]),
         "a send": ([ok(5), ok(5, took_s=None)], None, [SUCCESS, (Ending.UNTIMED, 5.5, 5.5)]),
         "a cancelled request": ([unanswered(19.99)], None, []),
         "a refusal that was sent late": ([late_refusal], None, [(Ending.FAILED, 5.5, 5.5)]),

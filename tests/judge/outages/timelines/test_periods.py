@@ -39,6 +39,7 @@ def outages(parts, cuts_s=()):
         "a stray failure": (STRAY_AND_OUTAGE, [], [(5, 5), (10, 13)]),
         "a stray failure as in the baseline": ([failed(1), *STRAY_AND_OUTAGE], [], [(10, 13)]),
         "a request that the same hang held": ([ok(3, took_s=5), ok(5, took_s=3)], [], [(3, 8)]),
+        "a slow request before a brief wait": ([ok(3, took_s=2.9), ok(5.2, took_s=0.7)], [], [(5, 6)]),
         "a slow request before failures": ([ok(3, took_s=5), failed(5, 8)], [], [(5, 8)]),
     },
 )

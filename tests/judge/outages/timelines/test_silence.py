@@ -109,6 +109,8 @@ def test_gaps_that_neither_habit_nor_plan_explains(parts, gaps):
         "after its first second": ([ok(0, 1), ok(10, 20)], SILENT),
         "the third such pause": ([ok(at_s, at_s + 3, per_s=20) for at_s in (0, 7, 14)], ORDINARY),
         "users dial": ([LIGHT, DIALLING], TRIED),
+        "users dial, and sleep in between": ([LIGHT, DIALLING, counted(USERS_ASLEEP, 11, 20)], TRIED),
+        "a light push pauses without a fault": ([LIGHT, RESUMED, pushed(PAGE)], ORDINARY),
         "users dial and get replies": ([LIGHT, DIALLING, ok(14, name=OTHER)], ORDINARY),
         "users dial and read streams": ([LIGHT, DIALLING, stream(12, 14, OTHER)], ORDINARY),
         "connections begin to fail": ([LIGHT, failed(10, 12, DIAL)], TRIED),

@@ -48,6 +48,15 @@ FIRST_DATA = stream_wait(0, 0.01, is_first=True)
             [FIRST_DATA, event_wait(5, 5, HEARTBEAT), event_wait(10, 14, is_first=True)],
             [(10, 14, SUSPECTED)],
         ),
+        "the first wait for an event, after regular ones": (
+            [
+                *(stream_wait(at_s, at_s + 1) for at_s in range(9)),
+                event_wait(0, 0.1),
+                event_wait(10, 10, HEARTBEAT),
+                event_wait(10, 14),
+            ],
+            [(10, 14, PROVEN)],
+        ),
         "a broken stream": ([DATA, stream_wait(10, 11.8, BROKEN)], [(10, 12, PROVEN)]),
         "as long a wait at the shutdown": ([DATA, stream_wait(10, 11.8, STOPPED)], []),
         "after few waits for data": ([stream_wait(0, 0.9), stream_wait(10, 14)], [(10, 14, PROVEN)]),

@@ -8,6 +8,7 @@ import pytest
 
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, in_words
 from swarmproof.records.measurements.connection_account import ConnectionAccount
+from swarmproof.records.measurements.roles import Role
 from tests.ground_truth.simulator.user import DIAL, LISTEN, TICK, User
 from tests.judge.outages.timelines.records import (
     CALL,
@@ -52,6 +53,9 @@ def tolerating(*tolerances):
         "ids beyond the limit of names": (once(*ITEMS, FOLDED), {FAMILY: 11}),
         "other names beyond that limit": (once(FOLDED), {FOLDED: 1}),
         "failures under another type": ([*once(CALL), failed(2, name="timeout call")], {CALL: 2}),
+        "hostile users": (once(PAGE, "hostile slow read"), {PAGE: 1}),
+        "connections beside requests": (once(CALL, DIAL), {CALL: 1}),
+        "connections long after the last request": ([*once(CALL), failed(9, name=DIAL)], {CALL: 1, DIAL: 1}),
         "two types that work": (once(CALL, "ws call"), {CALL: 1, "ws call": 1}),
         "a failing HTTP method": ([ok(1), failed(2, name="POST /")], {PAGE: 1, "POST /": 1}),
         "failed waits for pushes": ([*once("GET listen"), failed(2, name=LISTEN)], {"GET listen": 1, LISTEN: 1}),
@@ -160,3 +164,8 @@ def test_only_the_waits_for_pushes_have_no_successes():
 
 def test_a_sentence_quotes_only_real_names():
     assert [subject for subject in (PAGE, FAMILY, ALL_NAMES) if subject in in_words(subject)] == [PAGE]
+
+
+@pytest.mark.parametrize(("role", "names"), [(Role.SETUP, []), (Role.REQUEST, [CALL])])
+def test_a_request_of_on_connect_is_not_examined(role, names):
+    assert requests_of([*once(CALL), lambda world: world.evidence.note_role(CALL, role)]).names == names

@@ -38,6 +38,7 @@ HICCUPS = [failed(5, 17, per_s=0.5, users=2), ok(6, 20, per_s=0.5, users=40), fa
         "two after many successes": ([ok(0, 5, per_s=2), ok(7, users=200), failed(9, users=2), ok(10)], []),
         "hiccups of a name that had failed before": ([ok(0, users=99), failed(1), *HICCUPS], []),
         "the last three of few": ([ok(0, 10, per_s=2), failed(10, users=3)], [(10, 11)]),
+        "the last three of very few": ([ok(0, 8, per_s=0.5), ok(7), failed(10, users=3)], [(10, 11)]),
         "three of the last four": ([ok(0, 10, per_s=2), mixed(10, 11, 1, 2), failed(11)], []),
     },
 )
@@ -58,6 +59,7 @@ def test_failures_after_a_fault(parts, seconds):
         "the first second": ([failed(0, 1), ok(1, 9)], {}),
         "the first two requests": ([failed(0, users=2), ok(3, 9, per_s=30)], {}),
         "the first three of a name that often fails": ([failed(0, users=3), mixed(3, 9, 2, 2)], {}),
+        "two among very many": ([ok(0, users=400), failed(5, users=2), ok(6)], {}),
         "two in a row": ([ok(0, 5), failed(5), failed(6), ok(7, 9)], {(5, 6): SUSPECTED}),
         "two with a success between": ([ok(0, 12, per_s=1), failed(5.2), failed(6.2)], {}),
         "three with successes between": ([ok(0, 20, per_s=1), failed(5.2, 8.2, per_s=1)], {(5, 7): SUSPECTED}),
