@@ -87,20 +87,20 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
             (suspicions if stall.is_suspicion else found).append(stall)
     explained = {member for outage in found for member in subjects.get(outage.name, ())}
     for outage in heapq.nlargest(_MAX_TOGETHER, pooled, key=lambda outage: (outage.name, outage.length_s)):
-        if not _merge_into(found, outage):
-            for confirmed in _confirmed(latency, outage, set(pools[outage.name]) - explained):
+        if not merge_into(found, outage):
+            for confirmed in confirmed_together(latency, outage, set(pools[outage.name]) - explained):
                 (suspicions if confirmed.is_suspicion else found).append(confirmed)
     silences = []
     # Users that fail or wait at one step do not send the next, so the hangs come first.
     for name, gap, hang in interruptible(sorted(gaps, key=lambda entry: entry[2] is None)):
-        is_explained = any(_accounts_for(outage, gap) for outage in found)
+        is_explained = any(accounts_for(outage, gap) for outage in found)
         if is_explained or not (silence := demand.silence(name, subjects[name], gap, faults_s)):
             continue
         if hang:
             found.append(hang)
         else:
             silences.append(silence)
-    found += [suspicion for suspicion in suspicions if not _merge_into(found, suspicion)] + silences
+    found += [suspicion for suspicion in suspicions if not merge_into(found, suspicion)] + silences
     found = [_beside_shortage(incident, latency) for incident in found]
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
 
@@ -177,7 +177,7 @@ def _outages(
         yield replace(found, has_ended=True, end_s=outage.last_s) if _is_isolated_timeout(outage, line) else found
 
 
-def _confirmed(latency: LatencyStore, outage: Incident, names: set[str]) -> Iterator[Incident]:
+def confirmed_together(latency: LatencyStore, outage: Incident, names: set[str]) -> Iterator[Incident]:
     """Yield an outage of several `names`, unless it consists of steps of the script that always fail or are slow."""
     first, stop = int(outage.series_s), int(outage.last_s) + 2
     better = usual = unknown = 0
@@ -232,7 +232,7 @@ def _given_up(name: str, line: Availability, demand: Demand) -> Iterator[Inciden
         yield Incident(name, FAILED, last, last + 1, last, last + 1, has_ended=False, is_suspicion=True)
 
 
-def _merge_into(found: list[Incident], incident: Incident) -> bool:
+def merge_into(found: list[Incident], incident: Incident) -> bool:
     """Widen an outage that nearly contains this incident, and return whether there is one."""
     give_way()
     for place, other in enumerate(found):
@@ -249,7 +249,7 @@ def _merge_into(found: list[Incident], incident: Incident) -> bool:
     return False
 
 
-def _accounts_for(outage: Incident, gap: Gap) -> bool:
+def accounts_for(outage: Incident, gap: Gap) -> bool:
     """Whether an outage covers a gap, or so much of it that the rest is an ordinary pause of the name."""
     covered = (min(outage.end_s, gap.before) - max(outage.begin_s, gap.after + 1)) / (gap.before - gap.after - 1)
     if not gap.is_final and gap.missing * (1 - covered) < MISSING_REQUESTS <= gap.missing:

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import pytest
 
-from swarmproof.judge.outages.incidents import _accounts_for, _confirmed, _merge_into, find_incidents, is_witness
+from swarmproof.judge.outages.incidents import accounts_for, confirmed_together, find_incidents, is_witness, merge_into
 from swarmproof.judge.outages.periods import FAILED, HUNG, SILENT, STALLED
 from swarmproof.judge.outages.silence import Gap
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
@@ -223,7 +223,7 @@ def test_a_shared_outage_needs_names_that_do_better_at_other_times(symptom, pool
     parts = [failed(10, name=name) if symptom == FAILED else ok(10, name=name, took_s=3) for name in names]
     parts += [ok(2, name=name) for name in (*names[:better], OTHER)] + [failed(2, name=name) for name in names[better:]]
     outage = incident(START + 10, START + 13, symptom, name=pool)
-    found = _confirmed(requests_of(parts).latency, outage, {*names, OTHER})
+    found = confirmed_together(requests_of(parts).latency, outage, {*names, OTHER})
     assert [(outage.name, outage.is_suspicion) for outage in found] == expected
 
 
@@ -255,13 +255,13 @@ def test_which_outages_can_bound_others(outage, expected):
 )
 def test_a_merged_incident_raises_the_least_length_only_if_it_is_the_same_hang(added, others, bounds):
     found = [incident(5, 8, HUNG), *others]
-    assert _merge_into(found, added)
+    assert merge_into(found, added)
     assert (found[0].begin_s, found[0].first_s, found[0].end_s) == bounds
 
 
 @pytest.mark.parametrize("known", [incident(10, 12), incident(5, 8, has_ended=False)])
 def test_an_incident_that_shows_more_than_the_known_ones_is_not_merged(known):
-    assert not _merge_into([known], incident(5, 8))
+    assert not merge_into([known], incident(5, 8))
 
 
 @cases(
@@ -276,4 +276,4 @@ def test_an_incident_that_shows_more_than_the_known_ones_is_not_merged(known):
     },
 )
 def test_an_outage_explains_a_gap_if_the_rest_is_an_ordinary_pause(outage, missing, is_final, expected):
-    assert _accounts_for(outage, Gap(9, 30, is_final, missing, is_sudden=True, since=0)) is expected
+    assert accounts_for(outage, Gap(9, 30, is_final, missing, is_sudden=True, since=0)) is expected
