@@ -229,8 +229,9 @@ def _begins_in(incident: Incident, impact: Impact) -> bool:
 def _blackout(impact: Impact, whole: Availability) -> list[Incident]:
     """Note whether no request of any name succeeded while the fault was in effect, and return that outage."""
     fault = impact.fault
-    if fault.healed_ns is None or only_slows(impact.fault) or fault.kind in IN_TURN or not impact.outages:
+    if fault.healed_ns is None or only_slows(fault) or not impact.outages:
         return []
+    # A rolling fault is injected until its heal, so its period is empty.
     begin_s = max(impact.injected_s, (fault.effect_ns or 0) / NS_PER_S) + GAP_S + whole.blur_s
     # A server answers before its heal is recorded, and a restarted one before it is seen to be ready.
     restarted_s = impact.injected_s + (fault.figures.get("away_s") or 0)

@@ -1,5 +1,7 @@
 """The requests after the last deadline, by default at 22 s, are compared with those before the fault at 10 s."""
 
+from dataclasses import replace
+
 import pytest
 
 from swarmproof.judge.outages.baseline import BY_CHANCE, Counts
@@ -113,7 +115,7 @@ def test_only_lasting_failures_after_a_fault_convict(faults, since_s, convicts):
     ("sent_s", "ended_s", "expected"), [(29, 29.5, [READ]), (29, 30.5, []), (15, 18, []), (15, 30.5, [READ])]
 )
 def test_a_failure_at_the_end_of_the_load_counts_if_it_had_hung_for_long(sent_s, ended_s, expected):
-    trace = Trace().ok(1, 10).ok(10, per_s=0.25 if ended_s > 20 else 2)
+    trace = Trace().ok(1, 10).fail_at(5.2).ok(10, per_s=0.25)
     for _ in range(5):
         trace.send(sent_s, ended_s - sent_s, FAILED)
     assert doubted(trace) == expected
@@ -201,3 +203,10 @@ def test_only_a_late_outage_is_reopened_between_its_waves(back_s, has_ended):
 def test_failures_linger_after_the_heal_unless_the_server_may_have_them_anyway(failures_s, per_s, until_s):
     requests, (impact,) = Trace().ok(1, per_s=per_s).fail_at(*failures_s).windows()
     assert round(lingering_until_s(impact, requests.timeline([READ], usual_until=10))) == until_s
+
+
+@pytest.mark.parametrize(("bound_s", "count"), [(10, 1), (15, 0)])
+def test_relapses_before_an_extended_deadline_leave_no_doubt(bound_s, count):
+    requests, (impact,) = Trace().windows()
+    found = Closing(requests, [replace(impact, bound_s=bound_s)], [incident(18, 19), incident(24, 25)])
+    assert len(list(found.unrecovered())) == count

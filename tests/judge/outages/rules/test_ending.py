@@ -146,7 +146,8 @@ def test_a_name_that_was_only_cancelled_is_not_awaited():
         ((18, 3), (108, 18), True),  # more would add little to so short a baseline
         ((6, 24), (28, 96), False),
         ((180, 6), (120, 4), True),
-        ((18, 3), (40, 1), True),  # its only failure was the first request
+        ((6, 6), (32, 0), True),
+        ((100, 1), (32, 1), True),  # its only failure was the first request
     ],
 )
 def test_a_server_that_fails_now_and_then_needs_more_requests(before, after, is_enough):

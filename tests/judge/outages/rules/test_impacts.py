@@ -5,10 +5,7 @@ import math
 import pytest
 
 from swarmproof.compat.aliases.outages import history_of
-from swarmproof.judge.outages.detection import (
-    ROLLING,
-    State,
-)
+from swarmproof.judge.outages.detection import ROLLING, State
 from swarmproof.judge.outages.impact import Outages, add_outages
 from swarmproof.judge.outages.periods import STALLED
 from swarmproof.judge.outages.subjects import ALL_NAMES
@@ -244,3 +241,8 @@ def test_one_or_two_failures_after_a_scheduled_spike_leave_no_doubt(
     trace = Trace(kind=SPIKE, is_scheduled_load=is_scheduled).ok(1, reads_until_s).ok(5, 16, WRITE, per_s=0.1)
     trace.fail_at(*failures_s, name=WRITE).ok(28, 28 + unanswered, WRITE, per_s=1, outcome=UNKNOWN)
     assert (WRITE not in trace.outages().impacts[0].unrecovered) == is_stray
+
+
+def test_a_stray_failure_after_a_scheduled_spike_excuses_no_hang():
+    trace = Trace(kind=SPIKE, is_scheduled_load=True).ok(1).ok(1, 13, WRITE).fail_at(13, name=WRITE).hang(14, WRITE)
+    assert trace.outages().impacts[0].outages[WRITE].state is State.FAILS

@@ -4,12 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.outages.detection import (
-    ROLLING,
-    Outage,
-    State,
-)
+from swarmproof.judge.outages.detection import ROLLING, Outage, State
 from swarmproof.judge.outages.impact import beside_faults
+from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN
 from tests.ground_truth.simulator.crowd import Crowd
@@ -37,6 +34,7 @@ def outage(state=State.WORKS, until_s=14, **fields):
         (incident(11, 20), {READ: outage()}, False),  # it overlaps the outage of its name
         (incident(16, 20), {READ: outage()}, True),
         (incident(16, 20), {READ: outage(), WRITE: outage(until_s=20)}, False),
+        (incident(24, 28, symptom=TOO_RARE), {}, False),
         (incident(11, 16), {WRITE: outage()}, True),
         (silence(11, 16), {WRITE: outage()}, False),  # users take a moment to get to its step
         (silence(11, 20), {READ: outage()}, True),
