@@ -1,6 +1,6 @@
 """Which failures, refused connections and redirects a fault has caused, and what became of their users."""
 
-from swarmproof.records.measurements.latency import FAILED
+from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.service.interruptions import Activity
 from tests.judge.outages.users.rows import (
     EXCUSED,
@@ -172,3 +172,28 @@ def test_the_second_fault_takes_over_users_that_hardly_tried_in_between(case, ex
 def test_a_last_pending_request_counts_a_second_unserved_user(case, expected):
     (impact,) = run(failures(10, 39, 30), *case).impacts()
     assert impact.users.unserved == expected
+
+
+@cases(
+    {
+        "retries in both faults": ((failures(11, 31, 20), [OK]), "untried"),
+        "failures in between": ((failures(11, 31, 20), [OK, FAILED]), "unserved"),
+        "redirects, which count as successes": ((redirects(11, 31, 20), [OK]), "unserved"),
+    }
+)
+def test_a_user_did_not_fail_between_two_faults_if_no_request_did(case, expected):
+    row, between = case
+    sent = [(ORDER, 25, 25.01, outcome) for outcome in between]
+    first, _ = run(row, faults=[(10, 12), (30, 32)], sent=sent).impacts()
+    assert outcomes(first) == expected
+
+
+@cases(
+    {
+        "a single failure": (ORDINARY, "untried"),
+        "a series": (served(failures(3, 5, 3)), "unserved"),
+        "a redirect": (served(redirects(5)), "unserved"),
+    }
+)
+def test_only_stray_failures_of_other_routes_excuse_two_of_a_rare_one(case, expected):
+    assert outcomes(*run(case, failures(13, 15, 2, name=NEW)).impacts()) == expected
