@@ -429,7 +429,8 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
         outage.has_ended = not line.failures_in(impact.begin_s, math.inf)
         outage.state = State.UNTRIED if outage.has_ended else State.OPEN
         if not outage.has_ended:
-            outage.set_incidents(list(outages_around("", line, [(line.end_s, line.end_s)])), impact.begin_s)
+            final = outages_around("", line, [(line.end_s, line.end_s)])
+            outage.set_incidents([part for part in final if part.first_s < impact.next_s], impact.begin_s)
     return outage
 
 

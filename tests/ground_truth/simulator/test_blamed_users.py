@@ -4,10 +4,12 @@ import itertools
 
 import pytest
 
+from swarmproof.records.measurements.latency import OK
 from tests.ground_truth.simulator.crowd import Crowd
 from tests.ground_truth.simulator.play import play
 from tests.ground_truth.simulator.properties import violations
 from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.judge.outages.users import rows
 
 pytestmark = pytest.mark.truth
 
@@ -72,3 +74,35 @@ def test_retries_in_two_faults_do_not_show_an_outage_between_them(tries_between)
 
     first = Crowd(script, users=4, faults=((10, 12), (18, 20))).case().impacts[0]
     assert (first.recovery_at_least_s > 6) == tries_between
+
+
+def waited(first_s, last_s):
+    return rows.served(rows.wait(first_s, last_s, served_s=first_s - 1))
+
+
+@rows.cases(
+    {
+        "after the heal": (rows.run(waited(15, 19)), (19, False)),
+        "as long as the deadline allows": (rows.run(waited(15, 26)), (26, True)),
+        "briefly": (rows.run(waited(15, 17)), (None, False)),
+        "in a stall": (rows.run(waited(15, 19), stall=(15, 18.5)), (None, False)),
+        "during the fault": (rows.run(waited(15, 19), faults=[(10, 25)]), (None, False)),
+        "after the deadline": (rows.run(rows.served(rows.wait(23, 35, previous_s=11))), (None, False)),
+        "into the next fault": (rows.run(waited(15, 19), faults=[(10, 12), (17, 19)]), (None, False)),
+        "on a slow route": (rows.run(waited(15, 19), sent=[(rows.ORDER, 3, 6, OK)] * 5), (None, False)),
+        "for a push": (rows.run(rows.served(rows.no_pushes(15, 19))), (None, False)),
+    }
+)
+def test_the_recovery_lasts_through_a_hang_of_one_user(case, expected):
+    impact = case.impacts()[0]
+    assert (max(impact.harmed_until_s.values(), default=None), bool(impact.unserved)) == expected
+
+
+def test_a_failure_after_the_next_fault_does_not_prolong_the_first():
+    def script(user):
+        for at_s in itertools.count():
+            is_rare = at_s in (3, 31)
+            yield from user.request(WRITE if is_rare else READ, fails=user.crowd.is_down or at_s == 31)
+            yield from user.sleep(0.995)
+
+    assert Crowd(script, users=1, faults=((10, 12), (26, 28)), end_s=50).case().impacts[0].recovery_at_least_s < 3

@@ -90,6 +90,18 @@ class FaultWindow:
             found = (self._of_pause(row, background) for row in interruptible(rows))
         return filter(None, found)
 
+    def lingers(self, row: Interruption, background: Background) -> bool:
+        """Whether it may show that the server was not back yet, although its users had been served since the heal."""
+        impact = self.impact
+        if not background.is_clean or row.last_s > impact.next_s:
+            return False
+        if row.kind is InterruptionKind.REDIRECT:  # a user may meet the first one late, after a think time
+            return row.last_s <= impact.deadline_s and (_attempts(row) > 1 or (row.previous_s or 0) > impact.healed_s)
+        if row.kind is not InterruptionKind.WAIT or not impact.healed_s < row.first_s <= impact.deadline_s:
+            return False
+        length_s = row.last_s - row.first_s - self._stalls.delay_s(row.first_s, row.last_s)
+        return length_s >= RELAPSE_S and not background.is_ordinary_pause(length_s)
+
     def last_attempts(self, pending: Sequence[Interruption], fates: Sequence[Fate]) -> Iterator[Fate]:
         """Yield the requests in which the end of the load found users that kept timing out.
 
@@ -223,15 +235,15 @@ class FaultWindow:
         # It may also follow a reconnect, or the first pushes after one.
         follows = (row.previous_s or 0) >= impact.begin_s and row.first_s <= impact.deadline_s
         has_resumed = not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s
+        is_request = row.kind is InterruptionKind.WAIT
+        is_long_hang = is_request and length_s >= impact.bound_s
         if self._has_ended(row) or has_resumed:
-            if not is_during:
+            if not (is_during or (is_long_hang and row.first_s <= impact.deadline_s)):
                 return None
             # Any request may be slow, and any feed quiet, at some time of a long fault.
             is_tied = row.first_s <= impact.injected_s + HANGS_S + row.usual_s or row.end_s >= impact.healed_s - GAP_S
             denied_s *= (is_tied or follows) and not only_slows(impact.fault)
             return Fate(row, Outcome.SERVED, row.resumed_s or row.end_s, denied_s)
-        is_request = row.kind is InterruptionKind.WAIT
-        is_long_hang = is_request and length_s >= impact.bound_s
         if background.runs_dry or not (is_during or follows or is_long_hang):
             return None
         until_s = impact.deadline_s if self._has_left(row) or only_slows(impact.fault) else self.over_s

@@ -57,8 +57,9 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         )
         for window, within in _by_window(rows, windows).items():
             fates[window] += window.fates(within, background)
-            if background.is_clean:
-                _add_lingering_redirects(window.impact, within)
+            harmed_until_s = window.impact.harmed_until_s
+            for row in (row for row in interruptible(within) if window.lingers(row, background)):
+                harmed_until_s[row.name] = max(harmed_until_s.get(row.name, 0.0), row.last_s)
     pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
     for window in windows:
         impact, judged = window.impact, [*fates[window], *window.last_attempts(pending, fates[window])]
@@ -192,18 +193,6 @@ def _waiting(fates: Sequence[Fate]) -> Iterator[UnservedUsers]:
             routes[route].append(fate.row)
     for rows in routes.values():
         yield UnservedUsers(max(rows, key=lambda row: row.end_s), _users_left_with(rows))
-
-
-def _add_lingering_redirects(impact: Impact, rows: Iterable[Interruption]) -> None:
-    """A user may meet a logout late, after a think time. A second redirect shows that the server was not back yet."""
-    for row in rows:
-        is_repeated = row.failures > row.users or (row.previous_s or 0) > impact.healed_s
-        if (
-            row.kind is InterruptionKind.REDIRECT
-            and is_repeated
-            and row.last_s <= min(impact.deadline_s, impact.next_s)
-        ):
-            impact.harmed_until_s[row.name] = max(impact.harmed_until_s.get(row.name, 0.0), row.last_s)
 
 
 def _add_bounds(window: FaultWindow, fates: Sequence[Fate], requests: Requests, first_fault_s: float) -> None:
