@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from swarmproof.records.measurements.latency import OK
+from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.simulator.crowd import Crowd
 from tests.ground_truth.simulator.play import play
 from tests.ground_truth.simulator.properties import violations
@@ -15,18 +15,17 @@ pytestmark = pytest.mark.truth
 
 
 @pytest.mark.parametrize(
-    ("failed_reads_s", "late_writes_s", "is_redirected", "unserved"),
+    ("failed_reads_s", "late_writes_s", "unserved"),
     [
-        pytest.param({4}, {23}, False, 0, id="another route fails now and then"),
-        pytest.param({36}, {23}, False, 0, id="it does so only after the deadline"),
-        pytest.param(set(), {23}, False, 1, id="nothing else fails"),
-        pytest.param({25}, {23}, False, 1, id="it fails only before the deadline"),
-        pytest.param({4, 5}, {23}, False, 1, id="it had an outage"),
-        pytest.param({4}, set(range(23, 40, 3)), False, 1, id="too many for chance"),
-        pytest.param({4}, {23}, True, 1, id="failures explain no redirect"),
+        pytest.param({4}, {23}, 0, id="another route fails now and then"),
+        pytest.param({36}, {23}, 0, id="it does so only after the deadline"),
+        pytest.param(set(), {23}, 1, id="nothing else fails"),
+        pytest.param({25}, {23}, 1, id="it fails only before the deadline"),
+        pytest.param({4, 5}, {23}, 1, id="it had an outage"),
+        pytest.param({4}, set(range(23, 40, 3)), 1, id="too many for chance"),
     ],
 )
-def test_a_rare_route_may_fail_as_often_as_the_others(failed_reads_s, late_writes_s, is_redirected, unserved):
+def test_a_rare_route_may_fail_as_often_as_the_others(failed_reads_s, late_writes_s, unserved):
     def script(user):
         for at_s in itertools.count():
             is_victim, is_down = user.number == 0 and at_s > 10, user.crowd.is_down
@@ -34,7 +33,7 @@ def test_a_rare_route_may_fail_as_often_as_the_others(failed_reads_s, late_write
             if not is_victim:
                 yield from user.request(WRITE, fails=is_down)
             elif is_down or at_s in late_writes_s:
-                yield from user.request(WRITE, fails=not is_redirected, leads_to="/login")
+                yield from user.request(WRITE, fails=True)
             yield from user.sleep(at_s + 1.2 - user.now_s)
 
     assert Crowd(script, users=4, faults=((10, 21.9),)).case().impacts[0].users.unserved == unserved
@@ -106,3 +105,33 @@ def test_a_failure_after_the_next_fault_does_not_prolong_the_first():
             yield from user.sleep(0.995)
 
     assert Crowd(script, users=1, faults=((10, 12), (26, 28)), end_s=50).case().impacts[0].recovery_at_least_s < 3
+
+
+STRAY, VICTIM = rows.served(rows.failures(5, name=rows.NEW)), rows.failures(11, 14, 3)
+
+
+@rows.cases(
+    {
+        "a failure elsewhere": ([VICTIM, STRAY], False),
+        "a redirect elsewhere": ([VICTIM, rows.served(rows.redirects(5, name=rows.NEW))], True),
+        "another victim of the route": ([VICTIM, rows.failures(30)], True),
+        "a redirected user": ([rows.redirects(13), STRAY], True),
+        "more than its baseline can hide": ([rows.failures(11, 30, 5), *[STRAY] * 30], True),
+    }
+)
+def test_only_failures_elsewhere_excuse_a_few_on_a_rare_route(case, expected):
+    assert bool(rows.run(*case).impacts()[0].unserved) == expected
+
+
+@rows.cases(
+    {
+        "nothing failed": ((rows.failures, [OK]), False),
+        "something failed": ((rows.failures, [OK, FAILED]), True),
+        "redirects count as successes": ((rows.redirects, [OK]), True),
+    }
+)
+def test_the_requests_between_two_faults_show_whether_retries_went_on(case, expected):
+    attempts, outcomes = case
+    sent = [(rows.ORDER, 20, 20.01, outcome) for outcome in outcomes]
+    run = rows.run(rows.served(attempts(11, 31, 20)), faults=[(10, 12), (30, 32)], sent=sent, end_s=55)
+    assert bool(run.impacts()[0].unserved) == expected

@@ -9,14 +9,24 @@ import pytest
 
 from tests.ground_truth.simulator.generation import AFTERMATHS, TUNING_SEEDS, generate, generate_unusual
 from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.properties import FALSE_INVALID, FALSE_VALID, LOWER_BOUND, UPPER_BOUND, violations
+from tests.ground_truth.simulator.properties import (
+    FALSE_INVALID,
+    FALSE_VALID,
+    LOWER_BOUND,
+    UPPER_BOUND,
+    evident_violations,
+    violations,
+)
 from tests.ground_truth.simulator.scenario import Effect, Fault, Harm, Load, Scenario, Server, from_plain, to_plain
 from tests.ground_truth.simulator.truth import Health
 
 KILL = Scenario(faults=(Fault(12, 15),), harms=(Harm(Effect.REFUSE, 12, 15),))
 LOADS = {"users": Load(6, (0.25, 0.75)), "rate": Load(20, rate="10", timeout_s=3)}
-#: Of the generated scenarios. Few requests, ordinary failures or irregular pushes can hide a harm or its end.
-ALLOWED_SHARES = {FALSE_INVALID: 0, FALSE_VALID: 0.04, LOWER_BOUND: 0.04, UPPER_BOUND: 0.06}
+#: Of the generated scenarios: all violations, and those outside the blind spots.
+ALLOWED_SHARES = {
+    violations: {FALSE_INVALID: 0, FALSE_VALID: 0.035, LOWER_BOUND: 0.015, UPPER_BOUND: 0.04},
+    evident_violations: {FALSE_INVALID: 0, FALSE_VALID: 0, LOWER_BOUND: 0, UPPER_BOUND: 0.01},
+}
 
 
 @pytest.mark.truth
@@ -33,8 +43,9 @@ def test_a_busy_load_gets_the_verdict_of_its_server(load, aftermath, end_s, heal
 @pytest.mark.extended
 def test_generated_scenarios_rarely_violate_a_property():
     seeds = TUNING_SEEDS[:200]
-    counts = Counter(violation for seed in seeds for violation in violations(play(generate(seed))))
-    assert all(count <= ALLOWED_SHARES[name] * len(seeds) for name, count in counts.items()), counts
+    runs = (play(generate(seed)) for seed in seeds)
+    counts = Counter((find, name) for run in runs for find in ALLOWED_SHARES for name in find(run))
+    assert all(count / len(seeds) <= ALLOWED_SHARES[find][name] for (find, name), count in counts.items()), counts
 
 
 @pytest.mark.truth
