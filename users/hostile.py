@@ -10,15 +10,14 @@ say, and fails when the server held a silent connection open for `--patience` se
 An attack that the end of the test cuts short counts as cancelled.
 """
 
-from __future__ import annotations
-
 import random
 from random import Random
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 import gevent
 import gevent.socket
+from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.client import Client
@@ -29,9 +28,6 @@ from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.hostile import KINDS, NO_CONNECTION, play
 from swarmproof.protocols.hostile import attack as new_attack
 from swarmproof.protocols.hostile_wire import SocketWire
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 # A server that is gone fails every attack at once: this long between two, instead of spinning.
 GONE_PAUSE_S: Final = 0.5

@@ -14,10 +14,10 @@ acknowledgement of the same packet, and with `--f00d-connections reuse` lets `--
 The `toggle` call is in client.py, and the checks of acknowledgements are in session.py.
 """
 
-from __future__ import annotations
-
 import random
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
+
+from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.client import Client
@@ -25,9 +25,6 @@ from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.user import ProtocolUser
 from swarmproof.users.f00d.client import F00DClient, wants_reuse
 from swarmproof.users.f00d.engine import F00DEngineConnection
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 options.offer("depth", "ack", "f00d_connections", "attempts", "engine", "tls_ca")
 options.offer("f00d_connect_timeout", "f00d_timeout", "f00d_retry_delay", "f00d_retry_jitter")

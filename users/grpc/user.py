@@ -1,7 +1,5 @@
 """The user for gRPC services. Only `channel_class` imports gRPC's libraries, which are an extra."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Self
@@ -25,7 +23,7 @@ if TYPE_CHECKING:
 options.offer("depth", "timeout", "tls_ca")
 
 
-def channel_class() -> type[Channel]:
+def channel_class() -> "type[Channel]":
     """Raises LocalProtocolError."""
     try:
         from swarmproof.users.grpc.channel import Channel
@@ -113,7 +111,7 @@ class GrpcUser(ProtocolUser):
     max_message_bytes: ClassVar[int] = MAX_MESSAGE_BYTES
 
     @classmethod
-    def target(cls, environment: Environment) -> Host:
+    def target(cls, environment: "Environment") -> Host:
         """Return the parsed host. Raises LocalProtocolError if it is invalid, or gRPC's libraries are missing."""
         channel_class()
         return super().target(environment)

@@ -1,9 +1,9 @@
 """The user of the scenario `store_kv`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient
@@ -20,9 +20,6 @@ from swarmproof.users.store.asyncio_loop import on_asyncio_thread
 from swarmproof.users.store.base import StoreBaseUser
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads import workload_methods
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 
 class SchemeStoreUser(StoreBaseUser):

@@ -51,6 +51,11 @@ def state_of(user: Any) -> str | None:
     return state
 
 
+def set_port(user_class: Any, port: int | str) -> None:
+    """`port` is a convention of scripts, which Locust's `User` does not declare."""
+    user_class.port = port
+
+
 def set_state(user: Any, state: str) -> None:
     user._state = state
 

@@ -26,12 +26,12 @@ from swarmproof.load.fleet.measuring.generator_health import ProcessHealth
 from swarmproof.load.fleet.measuring.user_records import Loading
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.error_reports import send_to_master
-from swarmproof.load.fleet.startup.hosts import set_port
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.run_directory import is_same_directory
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.run_time import before_first_users
 from swarmproof.load.locust_adapter.runners import send_report, worker_of
+from swarmproof.load.locust_adapter.users import set_port
 from swarmproof.load.own_options import own_option
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta

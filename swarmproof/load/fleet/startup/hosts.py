@@ -19,7 +19,7 @@ from locust.env import Environment
 from swarmproof.load.fleet.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.load.fleet.startup.target_ports import listening_places
 from swarmproof.load.locust_adapter.environment.parts import options_of
-from swarmproof.load.locust_adapter.users import has_http_fixture
+from swarmproof.load.locust_adapter.users import has_http_fixture, set_port
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
@@ -114,11 +114,6 @@ def separate_ports(environment: Environment) -> dict[str, int | str]:
     """Class name -> its `port`, for the classes whose host is only a name."""
     classes = environment.user_classes
     return {one.__name__: _port_of(one) for one in classes if _address_of(one, environment.host or one.host).port}
-
-
-def set_port(user_class: Any, port: int | str) -> None:
-    """`port` is a convention of scripts, which Locust's `User` does not declare."""
-    user_class.port = port
 
 
 def _port_of(user_class: type) -> int | str:
