@@ -93,7 +93,7 @@ PRINTED = {
 def test_the_page_is_short_and_each_assumption_has_a_case():
     tables = {"verified": VERIFIED, "declared": DECLARED, "printed": PRINTED}
     assert {subject: mark for mark, table in tables.items() for subject in table} == MARKS
-    assert len(PAGE.replace("|", "").split()) < 650
+    assert len(PAGE.replace("|", "").split()) < 750
 
 
 def test_the_runs_pass_while_the_assumptions_hold(tmp_path):

@@ -91,6 +91,8 @@ def test_a_slowdown_that_outlasts_the_fault_is_mentioned(tmp_path):
     for at_ns in range(115 * S, 119 * S, 10 * MS):
         recorder.record("GET /", at_ns, at_ns, at_ns + 900 * MS, OK)
     contents.latency.add(recorder.take())
+    slowdown = {"name": "GET /", "fault": 1, "usual_s": 0.064, "slow_s": 0.9}
+    contents.use_verdict(Verdict([passed("liveness", recovery={"slowdowns": [slowdown]})]))
     assert "900 ms at the end" in clients_text(contents, Value.YES)
 
 

@@ -90,7 +90,7 @@ def test_a_drop_without_a_time_is_not_explained():
 @pytest.mark.extended_except("healthy", "overloaded")
 @pytest.mark.parametrize(
     ("after_restart", "workers", "code", "kind"),
-    [("replays", 0, 0, DROPPED_IN_OUTAGE), ("loses", 2, 1, DROPPED_IN_OUTAGE), ("crawls", 0, 2, GENERATOR_TROUBLE)],
+    [("replays", 0, 0, DROPPED_IN_OUTAGE), ("loses", 2, 1, DROPPED_IN_OUTAGE), ("crawls", 0, 1, GENERATOR_TROUBLE)],
     ids=["healthy", "lossy", "overloaded"],
 )
 def test_a_restart_that_outlasts_the_lateness(tmp_path, after_restart, workers, code, kind):

@@ -79,7 +79,7 @@ SERVICES: dict[str, tuple[str, float, dict[str, Any]]] = {
     "on_start": (VALID, 20, {"until_s": 0.5}),
     "on_start during the fault": (VALID, 1.5, {"until_s": 7, "fails": between(5, 8)}),
     "always slow": (VALID, 5, {"takes": between(0, 99, 2)}),
-    "slower ever after": (VALID, 20, {"takes": between(5, 99, 0.6, 0.005)}),
+    "slower ever after": (INVALID, 20, {"takes": between(5, 99, 0.6, 0.005)}),
     "an unrelated blip": (VALID, 20, {"fails": between(20, 20.5)}),
     "dead": (INVALID, 20, {"fails": between(5, 99)}),
     "dead after the heal": (INVALID, 20, {"fails": between(8, 99)}),
