@@ -4,9 +4,9 @@ Retries keep the client id and sequence number, so the cluster applies the opera
 record.
 """
 
-from __future__ import annotations
+from typing import Any, ClassVar
 
-from typing import TYPE_CHECKING, Any, ClassVar
+from locust.env import Environment
 
 from swarmproof.core.registry import load_class
 from swarmproof.load import options
@@ -37,9 +37,6 @@ from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
 )
 from swarmproof.users.kv.cluster import Cluster, KvSession, Node
 from swarmproof.users.kv.user import KvUser
-
-if TYPE_CHECKING:
-    from locust.env import Environment
 
 __all__ = [
     "ATTEMPT_TIMEOUT_S",

@@ -138,7 +138,8 @@ class RoundTrips:
                 answer.stream.close()
             trip.history.append((template, answer))
             template, body = trip.last = self._redirected(template, body, answer)
-            FOLLOWING[getcurrent()] = Hop(template.method, template.url, monotonic_ns())
+            fields = template.method, template.url, monotonic_ns(), ()
+            FOLLOWING[getcurrent()] = tuple.__new__(Hop, fields)  # without the constructor's Python frame
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
