@@ -18,12 +18,14 @@ from tests.ground_truth.clauses.dropping import Children
 from tests.ground_truth.clauses.instrumenting import Clause, Rules
 from tests.ground_truth.clauses.trial import Memory, Trial
 
-RULES = re.compile(r"judge/outages/|records/service/|availability/(liveness|outages|unserved|slowdowns)")
+RULES = re.compile(
+    r"judge/outages/|records/service/|availability/(liveness|outages|unserved|slowdowns)|judge/.*/backlogs|loads/spikes"
+)
 #: These are tested with the reports, the histories and the tasks.
 OTHERS = re.compile(r"/(charts\.py|history\.py|task_)")
 #: The tests in these places are used, and all others that import the rules or the simulator.
 TESTS = re.compile(r"tests/(judge/(outages|checks)|records/service|report/(topics|test_result|test_wording))")
-IMPORTS = re.compile(r"judge\.outages|records\.service|checks\.availability|ground_truth\.simulator")
+IMPORTS = re.compile(r"judge\.(outages|data\.backlogs)|records\.service|checks\.availability|ground_truth\.simulator")
 #: Their cases are many and slow. The search finds the few that matter.
 SWEEPS = re.compile(r"shapes/|simulator/test_properties|planted/|tests/documents/")
 PYTEST = "-qq --assert=plain --capture=sys -p no:cacheprovider --job main --job further --job truth --timeout=60"

@@ -1,6 +1,7 @@
 """A follower's delay and final read in virtual time, against the time at which each job is done."""
 
 import math
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -11,12 +12,13 @@ from swarmproof.judge.checks.availability import backlogs
 from swarmproof.judge.checks.availability.outages import Recovery
 from swarmproof.judge.checks.performance import recovery_limit
 from swarmproof.judge.checks.performance.limits import stored_limits
-from swarmproof.judge.data.backlogs import Backlog, Course
+from swarmproof.judge.data.backlogs import Backlog, Course, FollowerDelay
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
 from swarmproof.records.histories.event_tail import EventTail
 from swarmproof.records.histories.events import RecordedEvent, read_events
 from swarmproof.records.histories.ledgers import LATE_ENTRIES, Delay, LateRead
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord, append_fault
+from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.ledgers import delay_series
@@ -116,6 +118,7 @@ def stored(folder, measured, *, late_s=None, tolerate=(), allowed_s=3, **how):
         (series(paused(0.4)), {"late_s": 31}, [LATE_RECOVERY]),
         (series(paused(2)), {"late_s": 40}, [LATE_ENTRIES]),
         (series(paused(0), 9), {}, []),
+        (series(paused(0), 9), {"late_s": 50}, [LATE_ENTRIES]),
     ],
 )
 def test_findings(tmp_path, measured, options, kinds):
@@ -146,6 +149,38 @@ def test_a_recovery_limit_is_missed_across_a_backlog(tmp_path, monkeypatch):
 def test_a_plan_can_set_the_factor():
     info = RunInfo.from_json({"evidence": {"slowdown_factor": 1.2}})
     assert Backlog(series(step(6, 9)), 60, info, [FaultPeriod.of(PAUSE)]).course is Course.STAYS
+
+
+@pytest.mark.parametrize(
+    ("measured", "before_s", "caught_up_s"),
+    [(series(paused(2, 0.5)), 0.5, 14), (series(paused(0), start_s=21), None, None)],
+)
+def test_only_measured_figures_are_reported(tmp_path, measured, before_s, caught_up_s):
+    (check,) = backlogs.assess(Case.of_run(stored(tmp_path, measured).run))
+    figures = FollowerDelay.from_json(check.evidence["backlog"])
+    assert (figures.before_s, figures.caught_up_s) == (before_s, caught_up_s)
+    assert ("under 1 s" in check.headline.sentence) == bool(before_s)
+
+
+@pytest.mark.parametrize("took_effect", [True, False])
+def test_only_a_fault_that_took_effect_has_a_backlog(tmp_path, took_effect):
+    case = Case.of_run(stored(tmp_path, series(paused(0))).run)
+    case.faults = [replace(PAUSE, took_effect=took_effect)]
+    assert bool(backlogs.backlogs_of(case)) == took_effect
+
+
+def test_a_ledger_that_was_never_read_hides_no_backlog(tmp_path):
+    shop = stored(tmp_path, series(paused(0)))
+    shop.orders._replace(name="invoices").declare(follows="orders")
+    shop.log.close()
+    assert list(backlogs.backlogs_of(Case.of_run(shop.run))) == ["mails"]
+
+
+@pytest.mark.parametrize(("kind", "remains"), [(LATE_ENTRIES, False), (UNPROVEN_RECOVERY, True)])
+def test_a_backlog_explains_only_late_entries(tmp_path, kind, remains):
+    case = Case.of_run(stored(tmp_path, series(paused(0))).run)
+    check = replace(next(backlogs.assess(case)), observations=(Observation(kind, "mails", "", 30 * S),))
+    assert bool(backlogs.without_backlog(case, check).observations) == remains
 
 
 def test_without_a_baseline_or_within_nothing_is_claimed(tmp_path):
