@@ -194,6 +194,12 @@ class Availability(Timeline):
         stalled = [burst for burst in interruptible(others) if _took_s(burst) > stalled_s]
         if flowing := list(self._flowing(stalled)):
             self.successes = Successes(successes + flowing)
+        final_s = self.successes.before(math.inf)
+        replies = (burst for burst in interruptible(others) if burst.ending == Ending.SUCCEEDED)
+        #: When the last success was sent, if it was slow enough for that to be recorded.
+        self._last_success_sent_s = max(
+            (burst.last_sent_s for burst in replies if burst.last_ended_s >= final_s), default=math.inf
+        )
         self.waits = sorted(
             {wait for burst in interruptible(stalled) for wait in self._waits(burst) if wait.took_s > stalled_s}
         )
@@ -454,6 +460,10 @@ class Availability(Timeline):
         for sent_s, ended_s in ((burst.first_sent_s, burst.first_ended_s), (burst.last_sent_s, burst.last_ended_s)):
             # Responses that were already on their way do not show that the server still worked.
             overdue_s = min(sent_s + self.in_flight_s + 2 * self.blur_s, ended_s)
+            if self._last_success_sent_s < sent_s:  # that includes a slow one, unless it came late as in a queue
+                final_s = self.successes.before(math.inf)
+                if STALL_FACTOR * (final_s - self._last_success_sent_s) < ended_s - final_s:
+                    overdue_s = max(overdue_s, final_s + _TICK_S)
             first_s = max(sent_s + self.usual_s, self.successes.before(overdue_s) + _TICK_S)
             last_s = min(ended_s, self.successes.after(overdue_s) - self.usual_s)
             yield Sign(first_s, max(first_s, last_s), burst.requests, sent_s, ended_s, burst.ending, has_stalled=True)

@@ -15,6 +15,7 @@ from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, 
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, State, only_slows
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
+from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
 from swarmproof.records.measurements.bursts import Ending
@@ -96,6 +97,7 @@ class Closing:
     def unrecovered(self) -> Iterator[Incident]:
         """Yield the names whose failures neither the baseline nor a known outage explains, or else all together."""
         yield from self._flapping()
+        yield from self._left_hanging()
         latency, end_s, faults = self._requests.latency, self._requests.end_s, self._faults
         since = int(self._over_s) or None
         if not any(latency.without_response[name] or any(latency.outcomes(name, since)[1:3]) for name in self._names):
@@ -131,6 +133,27 @@ class Closing:
                 bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
                 doubt = f"had {len(outages)} more outages after the {'heal' if self._faults else 'first'}"
                 yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, chance=float(failed < MIN_FAILURES))
+
+    def _left_hanging(self) -> Iterator[Incident]:
+        """Yield a doubt if many requests hung until the end, while the successes of others hid that outage."""
+        requests, end_s = self._requests, self._requests.end_s
+        if self._faults or self._outages:
+            return  # each user must be served again after those
+        waiting = requests.latency.unanswered().keys() - requests.latency.evidence.intervals
+        hung: dict[str, list[Sign]] = {}
+        ok = 0.0
+        for name, members in requests.subjects.items():
+            if not waiting.isdisjoint(members) and (
+                hangs := _final_hangs(line := requests.timeline(members), requests)
+            ):
+                hung[name] = hangs
+                ok += line.successes.between(hangs[0].sent_s, math.inf)
+        counts = Counts(round(ok), sum(map(count_of, hung.values())))
+        if counts.failed >= MIN_FAILURES and counts.share >= MIN_UNPLANNED_SHARE:
+            for name, hangs in hung.items():
+                period = hangs[0].sent_s, end_s
+                doubt = f"had worked, but then got no reply to {count_of(hangs)} of its requests"
+                yield Incident(name, HUNG, *period, *period, has_ended=False, doubt=doubt)
 
     def _of_names(self, since_s: float, down: set[str]) -> list[Incident]:
         usual, (_, total) = self.whole.usual, self._window(self.whole, since_s)
@@ -172,6 +195,15 @@ class Closing:
             return False
         # Without a fault, the loss must be large, and have begun before the window.
         return bool(self._faults) or (counts.share >= MIN_UNPLANNED_SHARE and bool(line.failures_in(0, since_s)))
+
+
+def _final_hangs(line: Availability, requests: Requests) -> list[Sign]:
+    """Return the requests that the end found waiting for longer than a recovery may take, and than any reply took."""
+    replies_s = (wait.took_s for wait in line.waits if wait.ending == Ending.SUCCEEDED)
+    least_s = max(requests.bound_s, STALL_FACTOR * max([line.usual_s, *replies_s, *line.polls_s.values()]))
+    # Those from before the name had worked may be long polls, or downloads.
+    later = line.failures_in(line.successes.after(0, MIN_FAILURES), math.inf)
+    return [burst for burst in later if burst.took_s >= least_s and burst.ended_s >= line.end_s - IN_FLIGHT_S]
 
 
 def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:

@@ -171,6 +171,8 @@ class Impact:
     harmed_until_s: dict[str, float] = field(default_factory=dict)
     #: Until when requests failed after the heal, even if they are too few for an outage of any one name.
     lingering_until_s: float = 0.0
+    #: The names with only one or two failures after a scheduled spike, which are merely reported.
+    stray_names: set[str] = field(default_factory=set)
     #: When the next fault began.
     next_s: float = math.inf
     bound_s: float = RECOVERY_BOUND_S

@@ -44,6 +44,7 @@ from swarmproof.judge.outages.periods import (
     LATE_S,
     MIN_FAILURES,
     SILENT,
+    STALLED,
     TOO_RARE,
     Incident,
     narrowed,
@@ -53,6 +54,7 @@ from swarmproof.judge.outages.reconnects import Omission, ScriptCause, earlier_o
 from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
+from swarmproof.judge.outages.symptoms import is_hang
 from swarmproof.judge.outages.users.totals import add_users
 from swarmproof.records.measurements.evidence import BROKEN_CALLS
 from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
@@ -82,9 +84,7 @@ class Outages:
         ]
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
-            for name, outage in self.impacts[-1].outages.items():
-                if outage.state is State.OPEN and self._has_stray_failures(name):
-                    outage.state, outage.has_ended = State.UNTRIED, True
+            self._excuse_stray_failures(self.impacts[-1])
             add_users(self.impacts, requests)
             add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
@@ -109,6 +109,21 @@ class Outages:
         if impacts := windows_of(causes, requests):
             add_users(impacts, requests)
         return impacts
+
+    def _excuse_stray_failures(self, impact: Impact) -> None:
+        """They convict neither a name nor its users, but they excuse no wait past the deadline."""
+        impact.stray_names = set(filter(self._has_stray_failures, impact.outages))
+        for name in impact.stray_names:
+            outage = impact.outages[name]
+            if outage.state is State.OPEN or (outage.state is State.FAILS and not self._has_late_wait(name, impact)):
+                outage.state, outage.has_ended = State.UNTRIED, True
+
+    def _has_late_wait(self, name: str, impact: Impact) -> bool:
+        line = self.requests.timeline(self.requests.subjects.get(name, [name]), usual_until=self.impacts[0].first)
+        has_stalled_stream = any(part.symptom == STALLED for part in impact.outages[name].incidents)
+        return has_stalled_stream or any(
+            is_hang(line, wait) and wait.last_s >= impact.deadline_s for wait in line.waits
+        )
 
     def _has_stray_failures(self, name: str) -> bool:
         """Whether it failed only once or twice after a scheduled spike, while other requests worked.

@@ -121,7 +121,7 @@ class Demand:
         end_s = self._end_s if gap.is_final else min(gap.before + 1, self._end_s)
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
-        doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, gap)
+        doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, members, gap)
         found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
         return replace(found, has_blocked_users=self._were_blocked(gap))
 
@@ -251,7 +251,7 @@ class Demand:
         is_alone = theirs >= max(latency.outcomes(None, gap.after + 1, gap.before)[0], 1)
         return is_alone and pause < max(length / 2, RELAPSE_S)
 
-    def _describe(self, name: str, gap: Gap) -> str:
+    def _describe(self, name: str, members: Sequence[str], gap: Gap) -> str:
         """Name the request of the same type that the server answered as not done in most of the gap, if any."""
         seconds = range(gap.after + 1, gap.before)
         for other in self._latency.operations():
@@ -261,6 +261,10 @@ class Demand:
                 return "was only refused (not done)" if refused == name else f"stopped while {refused} was refused"
         if self._latency.evidence.role_of(name) is Role.PUSH:
             return "stopped arriving from the server"
+        middle_s = (gap.after + gap.before) / 2
+        bursts = (burst for member in members for burst in self._latency.bursts(member))
+        if any(burst.first_sent_s < middle_s < burst.last_ended_s for burst in bursts):
+            return "was not sent again while one of its requests waited for a reply"
         return "fell silent (it was not sent, or its client reports no failures)"
 
     def _seconds_with_users(self, gap: Gap) -> list[int]:

@@ -236,6 +236,8 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
                 if Accounting(case).explanation(Observation(FAILED_REQUESTS, name, text)):
                     continue
                 message = Message(text, f"if that is expected, add {tolerate_options('failures', [name])}")
+            elif incident.symptom == HUNG:
+                message = Message(text, f"if they are meant to wait, add {tolerate_options('unrecovered', [name])}")
             elif kind == OPEN_OUTAGE:
                 message = Message(text, _REPORT_FAILURES, details=text)
         elif incident.symptom == IDLE:

@@ -12,8 +12,10 @@ from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR, Timeline
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.judge.outages.symptoms import HANG_FACTOR
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
+from swarmproof.records.service.rhythm import HISTORY
 from swarmproof.records.service.routes import route_of
 
 
@@ -39,6 +41,13 @@ def stray_shares(requests: Requests, impacts: Sequence[Impact]) -> dict[str, flo
     return shares
 
 
+def waits_again(row: Interruption, impact: Impact) -> bool:
+    """Whether it is a wait of users that were last served before the deadline, and then failed after the heal."""
+    served_s = row.served_s or math.inf
+    has_failed_since = (row.previous_s or 0) > max(served_s, impact.healed_s)
+    return row.kind is InterruptionKind.WAIT and served_s < impact.deadline_s and has_failed_since
+
+
 class Background:
     """The `rows` have one class, kind, route and destination. `names` are the request names of that route.
 
@@ -60,7 +69,7 @@ class Background:
         self._before = [row for row in rows if requests.warm_s <= row.noticed_s < self._first.begin_s]
         # A short baseline misses what is rare. Interruptions that come and go after the last deadline show it too.
         ended = (row for row in rows if row.first_s > self._calm_s and row.ending is InterruptionEnd.SERVED)
-        self._after = [row for row in ended if not self._continues_an_outage(row)]
+        self._after = [row for row in ended if not (self._continues_an_outage(row) or waits_again(row, impacts[-1]))]
 
     def _continues_an_outage(self, row: Interruption) -> bool:
         """Whether its users have not been served since an interruption before the deadline."""
@@ -81,9 +90,16 @@ class Background:
         """Whether its users could expect the route to work."""
         return row.was_regular or self.had_worked
 
-    def is_chance(self, in_a_row: float, users: int) -> bool:
+    def is_quick_after(self, row: Interruption) -> bool:
+        """Whether the later replies show that a wait was unusual, for a route that nobody used before the faults."""
+        later = self._line.histogram(int(row.end_s + HANGS_S) + 1, None)
+        return later.total >= HISTORY and row.last_s - row.first_s >= HANG_FACTOR * max(
+            later.max_us / US_PER_S, HANGS_S
+        )
+
+    def is_chance(self, in_a_row: float, users: int, luck: float = BY_CHANCE) -> bool:
         """Whether one of so many users may meet so many ordinary failures or redirects in a row."""
-        return math.pow(self._share, in_a_row) * users >= BY_CHANCE
+        return math.pow(self._share, in_a_row) * users >= luck
 
     @cached_property
     def _share(self) -> float:

@@ -11,14 +11,16 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S
+from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, only_slows
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.judge.outages.users.background import Background
+from swarmproof.judge.outages.users.background import Background, waits_again
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.rhythm import HISTORY
+from swarmproof.records.service.routes import route_of
 
 #: The kinds that consist of attempts. The others are pauses.
 _ATTEMPTS: Final = frozenset({InterruptionKind.FAILURE, InterruptionKind.CONNECTION, InterruptionKind.REDIRECT})
@@ -123,6 +125,8 @@ class FaultWindow:
             return Fate(row, Outcome.UNTRIED) if self._met_the_fault(row, background) else None
         is_persistent = self._is_persistent(row, background, MIN_FAILURES)
         denied_s = self._last_attempt_s(row) if is_persistent else 0.0
+        if self._is_stray(row) and not self._has_ended(row) and not self._has_given_up(row, background):
+            return Fate(row, Outcome.UNTRIED)
         if not self._has_ended(row) and self._keeps_failing(row, background, is_lasting=is_lasting):
             return Fate(row, Outcome.UNSERVED, denied_s=self._last_attempt_s(row))
         if not (self._met_the_fault(row, background) or (is_persistent and row.first_s <= self.impact.deadline_s)):
@@ -134,6 +138,11 @@ class FaultWindow:
         return Fate(
             row, Outcome.UNSERVED if self._has_given_up(row, background) else Outcome.UNTRIED, denied_s=denied_s
         )
+
+    def _is_stray(self, row: Interruption) -> bool:
+        """A route with ids has many names, each of which may fail only once."""
+        is_whole_route = row.name in self.impact.stray_names and route_of(row.name) == row.name
+        return row.kind is InterruptionKind.FAILURE and is_whole_route
 
     def _failed_only_during(self, row: Interruption, background: Background) -> bool:
         """A route needs no history for that. Locust even uses a new name when the request after a redirect fails."""
@@ -163,7 +172,10 @@ class FaultWindow:
             return False
         # Those during the outage say nothing about whether the later ones are ordinary.
         share = min((row.last_s - self.over_s) / length_s, 1) if row.last_s > self.over_s else 1
-        return not background.is_chance(_attempts(row) * share, self.present)
+        # A user has many series of failures, but only one that lasts from the fault past the deadline.
+        spans_recovery = row.first_s <= self._healed_s and self._last_attempt_s(row) > self.impact.deadline_s
+        luck = BY_CHANCE * (10 if spans_recovery else 1)
+        return not background.is_chance(_attempts(row) * share, self.present, luck)
 
     def _keeps_failing(self, row: Interruption, background: Background, *, is_lasting: bool) -> bool:
         until_s = self.impact.deadline_s if self._has_left(row) else self.over_s
@@ -238,7 +250,8 @@ class FaultWindow:
         is_request = row.kind is InterruptionKind.WAIT
         is_long_hang = is_request and length_s >= impact.bound_s
         if self._has_ended(row) or has_resumed:
-            if not (is_during or (is_long_hang and row.first_s <= impact.deadline_s)):
+            is_continued = length_s >= RELAPSE_S and waits_again(row, impact)
+            if not (is_during or is_continued or (is_long_hang and row.first_s <= impact.deadline_s)):
                 return None
             # Any request may be slow, and any feed quiet, at some time of a long fault.
             is_tied = row.first_s <= impact.injected_s + HANGS_S + row.usual_s or row.end_s >= impact.healed_s - GAP_S
@@ -267,7 +280,9 @@ class FaultWindow:
         if row.kind is InterruptionKind.PUSH and row.has_relapsed:
             # It consists of several gaps, each of which may be ordinary for other users.
             return not background.is_ordinary_pause(STALL_FACTOR * max(HANGS_S, STALL_FACTOR * row.usual_s))
-        return row.was_regular or (background.had_worked and not background.was_pending)
+        if row.was_regular:
+            return True
+        return not background.was_pending and (background.had_worked or background.is_quick_after(row))
 
     def _has_finished(self, row: Interruption) -> bool:
         """Whether idle users got a reply after the heal, and then had nothing more to do."""
