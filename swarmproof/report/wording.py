@@ -145,6 +145,11 @@ def recovered_words(recovery: FaultRecovery) -> str:
     return "returned to normal speed" if recovery.imprecision == Imprecision.SLOWDOWN else "worked again"
 
 
+def since_each_start(recovery: FaultRecovery) -> str:
+    """From when the recovery time of a rolling fault or a spike counts."""
+    return " of the start of each outage" + " or slowdown" * (recovery.imprecision == Imprecision.SLOWDOWN)
+
+
 def why_imprecise(recovery: FaultRecovery) -> str:
     """Such as `an upper bound: the outage was last seen after 0.31 s, but ...`; "" if the bounds are close."""
     if recovery.after_s is None or recovery.at_least_s is None or recovery.after_s - recovery.at_least_s <= _WIDE_S:
@@ -165,7 +170,7 @@ def _what_clients_saw(fault: FaultRecord, recovery: FaultRecovery) -> list[str]:
         return [] if recovery.after_s is None else ["no outage for the clients"]
     text = f"requests {recovered_words(recovery)} within {seconds_text(recovery.after_s)}"
     if fault.kind in IN_TURN:  # a duration, not a time since the fault began
-        text += " of the start of each outage"
+        text += since_each_start(recovery)
     parts = [f"{text} ({why})" if (why := why_imprecise(recovery)) else text]
     outage_s = fault.times.outage_s
     if outage_s and outage_s < recovery.after_s - IN_FLIGHT_S:

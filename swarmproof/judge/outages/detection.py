@@ -183,7 +183,7 @@ class Impact:
     waiting: list[UnservedUsers] = field(default_factory=list)
     #: By name, the least and the most recovery time of the users that kept failing or waiting.
     user_bounds_s: dict[str, tuple[float, float]] = field(default_factory=dict)
-    #: By name, the requests that succeeded after the heal, but were much slower than before.
+    #: By name, the requests that succeeded after the fault, but were much slower than before.
     slowdowns: dict[str, Slowdown] = field(default_factory=dict)
 
     def script_cause(self, latency: LatencyStore, name: str) -> ScriptCause | None:
@@ -225,11 +225,17 @@ class Impact:
 
     @property
     def slow_bounds_s(self) -> tuple[float, float]:
-        """The least and the most recovery time by the slowdowns. For a rolling fault, they count from the heal."""
-        since_s = self.healed_s - self.begin_s if self.fault.kind in IN_TURN else 0.0
-        least_s = max([since_s, *(slow.at_least_s for slow in self.slowdowns.values())])
-        most_s = max([since_s, *(slow.after_s or math.inf for slow in self.slowdowns.values())])
-        return least_s - since_s, most_s - since_s
+        """The least and the most recovery time by the slowdowns."""
+        least_s, most_s = zip((0.0, 0.0), *map(self.bounds_by, self.slowdowns.values()), strict=True)
+        return max(least_s), max(most_s)
+
+    def bounds_by(self, slow: Slowdown) -> tuple[float, float]:
+        """Return those by one. For a rolling fault, that is its length together with the outages that it touches."""
+        after_s = slow.after_s or math.inf
+        if self.fault.kind not in IN_TURN:
+            return slow.at_least_s, after_s
+        troubles = joined([(slow.began_after_s, after_s), *self.downtime])
+        return slow.at_least_s - slow.began_by_s, next(end - begin for begin, end in troubles if end >= after_s)
 
     @property
     def is_observed(self) -> bool:

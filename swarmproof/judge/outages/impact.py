@@ -51,12 +51,16 @@ from swarmproof.judge.outages.periods import (
     outages_around,
 )
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, earlier_overload
+from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
+from swarmproof.judge.outages.slowdowns.normal import median_s
 from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import is_hang
 from swarmproof.judge.outages.users.totals import add_users
+from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.evidence import BROKEN_CALLS
+from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
@@ -85,6 +89,9 @@ class Outages:
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
             self._excuse_stray_failures(self.impacts[-1])
+            for name, outage in self.impacts[-1].outages.items():
+                if outage.state is State.OPEN and self._was_in_flight(name):
+                    outage.state, outage.has_ended = State.UNTRIED, True
             add_users(self.impacts, requests)
             add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
@@ -124,6 +131,18 @@ class Outages:
         return has_stalled_stream or any(
             is_hang(line, wait) and wait.last_s >= impact.deadline_s for wait in line.waits
         )
+
+    def _was_in_flight(self, name: str) -> bool:
+        """Whether the stages after a spike ended during one of its requests, which was not even slow by then."""
+        requests, latency = self.requests, self.requests.latency
+        names, since = requests.subjects.get(name, requests.names), math.ceil(self.impacts[-1].healed_s)
+        unsuccessful = sum(sum(latency.outcomes(member, since)[OK + 1 :]) for member in names)
+        if unsuccessful > 1 or not all(impact.fault.is_scheduled_load for impact in self.impacts):
+            return False
+        abandoned = (burst for member in names for burst in latency.bursts(member) if burst.ending == Ending.ABANDONED)
+        waited_s = max((burst.last_ended_s - burst.first_sent_s for burst in abandoned), default=math.inf)
+        # A rare name has too few requests before the spike for a median.
+        return waited_s < slow_above_s(median_s(merge([latency.histogram(member) for member in names])), requests.info)
 
     def _has_stray_failures(self, name: str) -> bool:
         """Whether it failed only once or twice after a scheduled spike, while other requests worked.

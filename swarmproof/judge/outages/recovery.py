@@ -88,10 +88,12 @@ class SlowdownDoubt(StrEnum):
     UNSENT = "unsent"
     EARLIER_RISE = "earlier rise"
     LATE_BEGIN = "late begin"
+    #: Many requests were slow, but not most.
+    MINORITY = "minority"
 
 
 class Slowdown(JsonRecord):
-    """A request name that was much slower after a heal than before the faults."""
+    """A request name that was much slower after a fault than before the faults."""
 
     name: str = ""
     #: The fault's id.
@@ -107,6 +109,13 @@ class Slowdown(JsonRecord):
     #: A `SlowdownDoubt`, or "".
     doubt: str = ""
     is_falling: bool = False
+    #: The earliest and the latest time at which it began, from the fault.
+    began_after_s: float = 0.0
+    began_by_s: float = 0.0
+    #: The share of slow requests in it. Of a minority, `slow_s` is the median of only those.
+    slow_share: float = 0.0
+    #: Whether the load was lower at its end than after the heal.
+    has_load_fallen: bool = False
 
     @property
     def misses_deadline(self) -> bool:

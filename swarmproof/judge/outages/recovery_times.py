@@ -35,7 +35,7 @@ def _upper_bounds(impact: Impact) -> Iterator[tuple[float, Imprecision, str]]:
             has_stall = any(part.unobserved_since_s < math.inf for part in outage.incidents)
             imprecision = Imprecision.STALL if has_stall else Imprecision.RARE_REQUESTS
         yield outage.longest_s if is_in_turn else outage.end_s - impact.begin_s, imprecision, name
-    if slowest := max(impact.slowdowns.values(), key=lambda slow: slow.after_s or 0, default=None):
+    if slowest := max(impact.slowdowns.values(), key=lambda slow: impact.bounds_by(slow)[1], default=None):
         yield impact.slow_bounds_s[1], Imprecision.SLOWDOWN, slowest.name
     for name, (_, most_s) in impact.user_bounds_s.items():
         yield most_s, Imprecision.RARE_REQUESTS, name

@@ -31,7 +31,7 @@ from swarmproof.load.scheduling.participant import Participant
 from swarmproof.load.scheduling.rates import RateExecutor
 from swarmproof.records.clock import clock_name, read_clock, shift_ns
 from swarmproof.records.loads.profile import LoadProfile
-from swarmproof.records.run.spike_protocol import SpikeFiles, SpikeReply, SpikeRequest
+from swarmproof.records.run.spike_protocol import GRACE_S, SpikeFiles, SpikeReply, SpikeRequest
 
 _ANNOUNCEMENT: Final = "swarmproof_spike"
 _REPORT: Final = "swarmproof_spike_report"
@@ -39,8 +39,6 @@ _LOOK_EVERY_S: Final = 0.1
 #: How far ahead a single process announces a change.
 _LOCAL_LEAD_NS: Final = 50_000_000
 _REPORTS_WITHIN_S: Final = 5.0
-#: An added user may finish its task for so long: beyond common timeouts, and well before the recovery deadline.
-_GRACE_S: Final = 5.0
 
 
 @dataclass(frozen=True)
@@ -175,7 +173,7 @@ class Spikes:
         arrivals = {name: count - before[name] for name, count in self._started_arrivals().items()}
         delivery = Delivery(sum(asked.values()), added.time_ns(end_ns) / (end_ns - spike.begin_ns), arrivals)
         self._send(_REPORT, {"id": spike_id, "delivery": vars(delivery)})
-        added.stop(_GRACE_S)
+        added.stop(GRACE_S)
         self._added.discard(added)
 
     def _started_arrivals(self) -> dict[str, int]:

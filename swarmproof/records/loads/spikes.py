@@ -7,13 +7,13 @@ faults, and therefore explains no observation and puts no write at risk. Times a
 import math
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.loads.demand import Segment, segments
-from swarmproof.records.loads.profile import LoadGroup
+from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.measurements.roles import Role
@@ -49,7 +49,20 @@ class _Step(NamedTuple):
 
 
 def can_have_spikes(load: LoadInfo) -> bool:
-    return bool(load.start_ns and load.end_ns) and (load.has_shape or load.profile.is_scheduled)
+    return bool(load.start_ns) and (load.has_shape or load.profile.is_scheduled)
+
+
+def plans_spike(profile: LoadProfile, run_time_s: float | None) -> bool:
+    """Whether the stages show a spike before the run. Until then, a user or an arrival weighs the same in any class."""
+    groups = [list(segments(group)) for group in profile.groups]
+    last_stage_s = max((part.begin_s for group in groups for part in group), default=0.0)
+    steps = list(_steps(groups, run_time_s or last_stage_s + 2 * _MIN_LEVEL_S))
+    return bool(_find_spikes(steps, [1.0] * len(groups), has_baseline=lambda _: True))
+
+
+def scheduled_spikes(load: LoadInfo, latency: LatencyStore) -> list[FaultRecord]:
+    """Return all spikes so far, including those near a fault."""
+    return _Levels(load, latency).spikes() if can_have_spikes(load) else []
 
 
 def with_spikes(
@@ -65,7 +78,7 @@ def with_spikes(
 
     spikes = [
         spike
-        for spike in (_Levels(load, latency).spikes() if can_have_spikes(load) else ())
+        for spike in (scheduled_spikes(load, latency) if load.end_ns else ())
         if not any(fault.requested_ns < over_ns(spike) and spike.requested_ns < over_ns(fault) for fault in faults)
     ]
     return sorted([*faults, *spikes], key=lambda event: event.requested_ns)
@@ -85,29 +98,8 @@ class _Levels:
         ]
 
     def spikes(self) -> list[FaultRecord]:
-        steps, found = self._steps, list[tuple[int, int]]()
-        for first, before in enumerate(steps[:-1]):
-            is_within_spike = bool(found) and first < found[-1][1]
-            if is_within_spike or not before.is_level:
-                continue
-            last = next((place for place in range(first + 1, len(steps)) if steps[place].is_back_at(before)), first)
-            if self._rises(before, steps[first:last]) and self._has_baseline(before):
-                found.append((first, last))
-        # The harm of a later rise that never ends would be blamed on the spike.
-        while found and self._rises(steps[found[-1][0]], steps[found[-1][1] :]):
-            found.pop()
-        return [self._record(number, steps[first:last]) for number, (first, last) in enumerate(found, _FIRST_ID)]
-
-    def _rises(self, before: _Step, later: Sequence[_Step]) -> bool:
-        """A class that was idle before counts only by its share of the requests: one report job is no spike."""
-        return any(
-            self._requests_per_s(step) > _HIGHEST * self._requests_per_s(before)
-            or any(now > _HIGHEST * usual > 0 for usual, now in zip(before.levels, step.levels, strict=True))
-            for step in later
-        )
-
-    def _requests_per_s(self, step: _Step) -> float:
-        return sum(weight * level for weight, level in zip(self._weights, step.levels, strict=True))
+        found = _find_spikes(self._steps, self._weights, self._has_baseline)
+        return [self._record(number, steps) for number, steps in enumerate(found, _FIRST_ID)]
 
     def _has_baseline(self, before: _Step) -> bool:
         """The first second is left out, because users that only hold a connection log in then."""
@@ -153,6 +145,36 @@ class _Levels:
             Segment(second - self._start_s, following - self._start_s, users, users)
             for (second, users), (following, _) in pairwise(changes)
         ]
+
+
+def _find_spikes(
+    steps: Sequence[_Step], weights: Sequence[float], has_baseline: Callable[[_Step], bool]
+) -> list[Sequence[_Step]]:
+    """Return the steps of each spike, beginning with the level before it."""
+
+    def requests_per_s(step: _Step) -> float:
+        return sum(weight * level for weight, level in zip(weights, step.levels, strict=True))
+
+    def rises(before: _Step, later: Sequence[_Step]) -> bool:
+        """A class that was idle before counts only by its share of the requests: one report job is no spike."""
+        return any(
+            requests_per_s(step) > _HIGHEST * requests_per_s(before)
+            or any(now > _HIGHEST * usual > 0 for usual, now in zip(before.levels, step.levels, strict=True))
+            for step in later
+        )
+
+    found: list[tuple[int, int]] = []
+    for first, before in enumerate(steps[:-1]):
+        is_within_spike = bool(found) and first < found[-1][1]
+        if is_within_spike or not before.is_level:
+            continue
+        last = next((place for place in range(first + 1, len(steps)) if steps[place].is_back_at(before)), first)
+        if rises(before, steps[first:last]) and has_baseline(before):
+            found.append((first, last))
+    # The harm of a later rise that never ends would be blamed on the spike.
+    while found and rises(steps[found[-1][0]], steps[found[-1][1] :]):
+        found.pop()
+    return [steps[first:last] for first, last in found]
 
 
 def _steps(groups: Sequence[Sequence[Segment]], end_s: float) -> Iterator[_Step]:

@@ -15,6 +15,8 @@ MAX_FACTOR: Final = 20
 MAX_DURATION_S: Final = 600.0
 #: Users are counted by the second, so a shorter spike would leave no evidence.
 MIN_DURATION_S: Final = 1.0
+#: An added user may finish its task for so long: beyond common timeouts, and well before the recovery deadline.
+GRACE_S: Final = 5.0
 
 R = TypeVar("R", bound=JsonRecord)
 

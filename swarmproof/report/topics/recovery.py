@@ -7,11 +7,25 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
-from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, RecoveryTime, UserRecovery, seconds_text
+from swarmproof.judge.outages.recovery import (
+    PRECISE_S,
+    FaultRecovery,
+    Imprecision,
+    RecoveryTime,
+    UserRecovery,
+    seconds_text,
+)
 from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
-from swarmproof.report.wording import node, recovered_words, recovery_of_fault, what_happened, why_imprecise
+from swarmproof.report.wording import (
+    node,
+    recovered_words,
+    recovery_of_fault,
+    since_each_start,
+    what_happened,
+    why_imprecise,
+)
 
 #: A user's wait for a reply that never came is mentioned if it outlasted the recovery by this much.
 _LONG_WAIT_S: Final = 1.0
@@ -125,15 +139,16 @@ def recovery_time_text(contents: Contents) -> str:
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"
     length, notes = seconds_text(slowest.after_s), [why_imprecise(slowest)]
-    text = f"{which} {recovered_words(slowest)} within {length}"
+    speed = ", and most at normal speed," * (slowest.imprecision == Imprecision.SLOWDOWN)
+    text = f"{which} worked again{speed} within {length}"
     if only_holds(contents.with_warm_up or contents.latency):
         text, notes = f"the users were connected again within {length}", []
     if not slowest.after_s:
         text = "no fault caused an outage" if time.is_unplanned else "the clients saw no outage"
+    elif all(fault.kind in IN_TURN for fault in faults):
+        text += since_each_start(slowest)
     elif faults[1:]:
         text += f" of each of the {len(faults)} faults"
-    elif faults[0].kind in IN_TURN:
-        text += " of the start of each outage"
     elif time.first_after_s:
         notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
     if time.too_rare:

@@ -137,7 +137,8 @@ def test_a_live_spike_ends_with_a_heal_or_the_load(run, rate):
 @pytest.mark.parametrize("rate", [None, "20 for 6s, 100 for 3s, 20 for 14s"], ids=["shape", "stages"])
 def test_plain_locust_asks_whether_a_scheduled_spike_was_survived(run, rate, limit, answer):
     host = serve(run, "" if rate else SHAPE, limit)
-    run.start("users.py", "-H", host, "--threshold=p50 after faults<1s", command="locust", rate=rate, users=20)
+    limits = [] if rate else ["--threshold=p50 after faults<1s"]  # a shape does not show its spike beforehand
+    run.start("users.py", "-H", host, *limits, command="locust", rate=rate, users=20)
     result = run.finish()
     (spike,) = read_faults_and_spikes(result.directory)
     assert logged_factor(run, spike.requested_ns / 1e9 + 1, spike.healed_ns / 1e9) == 5

@@ -60,6 +60,7 @@ _REPORT_FAILURES: Final = (
     "see in the server's log why it stopped answering; "
     "for a verdict, give the client a timeout and report its errors as failures of that request"
 )
+_LIMIT_WAITS: Final = "to fail on such waits, add a limit such as --threshold 'p95 < 1s'"
 _WHY_QUIET: Final = "see in the server's log why it stopped sending on these streams"
 _TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
@@ -85,9 +86,10 @@ def of_impacts(case: Case) -> Iterator[Observation]:
                 # It recovered in time, although the next success may have come after the deadline.
                 end_s = min(end_s, impact.deadline_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
-                yield Observation(
-                    OUTAGE, name, f"{in_words(name)} had an outage", _ns(begin_s), _ns(end_s), len(outage.periods)
-                )
+                text, step = f"{in_words(name)} had an outage", ""
+                if impact.fault.is_scheduled_load and not outage.failed:
+                    text, step = f"{in_words(name)} had long waits in the spike", _LIMIT_WAITS
+                yield Observation(OUTAGE, name, text, _ns(begin_s), _ns(end_s), len(outage.periods), next_step=step)
 
 
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:

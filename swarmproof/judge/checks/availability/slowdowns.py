@@ -15,6 +15,7 @@ from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 
+_ADD_CAPACITY: Final = "add capacity, or let the server refuse excess load"
 _WITHOUT_FAULT: Final = "run the same load without the fault, to see whether it slows down anyway"
 #: The reason for each doubt, and the next step unless that is a longer load.
 _DOUBTS: Final[dict[str, tuple[str, str]]] = {
@@ -47,18 +48,28 @@ def slowdown_findings(case: Case) -> Iterator[Finding]:
 
 def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
     times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before the fault"
+    when = "at the end" if slow.after_s is None else "after the deadline"
+    if slow.doubt == SlowdownDoubt.MINORITY:
+        return Message(
+            f"was still slow in {slow.slow_share:.0%} of its requests {when} (those had {times})",
+            "look for a cache or a replica that did not come back; to decide which times are acceptable, add a limit "
+            f"such as --threshold 'p95 after faults < {math.ceil(_MARGIN * slow.slow_s)}s'",
+        )
     if slow.doubt:
         reason, step = _DOUBTS[slow.doubt]
-        when = "at the end" if slow.after_s is None else "after the deadline"
         return Message(f"was slow {when} ({times}), but {reason}", step or how_to_decide(case))
     if slow.after_s is not None:
-        late = late_recovery(impact.begin_s + slow.after_s - impact.healed_s, impact.bound_s)
+        after_s = impact.begin_s + slow.after_s - impact.healed_s
+        if slow.has_load_fallen:
+            text = f"stayed slow ({times}) until the load had fallen, {after_s:.0f} s after the heal"
+            return Message(text, f"{_ADD_CAPACITY}; to time the recovery, hold the load for longer")
+        late = late_recovery(after_s, impact.bound_s)
         return Message(f"stayed slow ({times}), and {late.sentence}", late.next_step)
     watched_s = min(case.outages.requests.end_s, impact.next_s) - impact.healed_s
     text = f"did not recover: still slow {watched_s:.0f} s after the heal ({times})"
     if slow.is_falling:
         longer = "run longer" if case.info.ending.cap_s is None else "raise recovery_within_s under [evidence]"
-        step = "its times were falling, as when a backlog drains: add capacity, or let the server refuse excess load"
+        step = f"its times were falling, as when a backlog drains: {_ADD_CAPACITY}"
         return Message(text, f"{step}; to time the recovery, {longer}")
     return Message(
         text,

@@ -1,9 +1,10 @@
 """Compares times with those before the faults. In the `Counts` here, `failed` are the times above the bound."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import pairwise
 from typing import Final, NamedTuple
 
-from swarmproof.judge.outages.baseline import LUCK, Counts, chance_of
+from swarmproof.judge.outages.baseline import ENOUGH, KEPT, LUCK, Counts, chance_of
 from swarmproof.records.run.run_info import RunInfo
 
 #: A time is slow above so many times the earlier median. docs/measurements.md has the runs behind both figures.
@@ -18,7 +19,7 @@ def slow_above_s(usual_s: float, info: RunInfo) -> float:
 
 
 class SlowStretch(NamedTuple):
-    """Seconds in which most times were slow. It begins and ends with such a second."""
+    """Seconds in which many times were slow. It begins and ends with such a second."""
 
     seconds: list[int]
     counts: Counts
@@ -35,6 +36,25 @@ def total(parts: Iterable[Counts]) -> Counts:
 def excess(counts: Counts, usual: Counts) -> float:
     """Return a positive number if most of the times that used to be normal are slow."""
     return counts.share - (1 + usual.share) / 2
+
+
+def partly_slow_stretches(by_second: Mapping[int, Counts], usual: Counts) -> Iterator[SlowStretch]:
+    """Yield the stretches in which a fifth of the times that used to be normal are slow.
+
+    One ends with two or more seconds that have under half that share, and too many normal times for luck.
+    """
+    rise = (1 - KEPT) * (1 - usual.share)
+    seconds = sorted(by_second)
+    slow = [place for place, at_s in enumerate(seconds) if by_second[at_s].share > usual.share + rise / 2]
+    begin = min(slow, default=0)
+    for place, following in pairwise([*slow, len(seconds)]):
+        gap = seconds[place + 1 : following]
+        has_ended = len(gap) > 1 and sum(by_second[at_s].ok for at_s in gap) >= ENOUGH
+        if has_ended or following == len(seconds):
+            within, begin = seconds[begin : place + 1], following
+            counts = total(by_second[at_s] for at_s in within)
+            if counts.share >= usual.share + rise:
+                yield SlowStretch(within, counts, chance_of(usual, counts), gap[0] if has_ended else None)
 
 
 def slow_stretches(by_second: Mapping[int, Counts], usual: Counts) -> Iterator[SlowStretch]:

@@ -30,8 +30,9 @@ def median_s(times: Histogram) -> float:
 class Baseline:
     """The seconds from `first` to before `stop`: the later half of those before the faults, when caches are warm."""
 
-    def __init__(self, requests: Requests, stop: int) -> None:
-        self._load, self.stop = requests.load, stop
+    def __init__(self, requests: Requests, stop: int, spikes: Sequence[range] = ()) -> None:
+        """`spikes` are the seconds in which a higher load is the fault itself, and so excuses nothing."""
+        self._load, self.stop, self._spikes = requests.load, stop, spikes
         self.begin = max(int(requests.latency.span().begin_s), min(requests.latency.seconds(), default=stop))
         warm = math.ceil(requests.warm_s) if requests.warm_s < stop - 1 else 0
         self.first = min(max((self.begin + stop) // 2, warm), stop - 1)
@@ -44,7 +45,10 @@ class Baseline:
     def _load_factor(self, at_s: int) -> float:
         """Return by which factor the rate or the users of a second exceed those of the baseline; 1 if they do not."""
         factor = max(now / (usual or 1) for now, usual in zip(self._levels(at_s), self._usual_levels, strict=True))
-        return factor if factor > _SAME_LOAD else 1.0
+        return factor if factor > _SAME_LOAD and not any(at_s in spike for spike in self._spikes) else 1.0
+
+    def has_load_fallen(self, earlier: int, later: int) -> bool:
+        return any(_SAME_LOAD * now < was for was, now in zip(self._levels(earlier), self._levels(later), strict=True))
 
     @cached_property
     def _usual_levels(self) -> list[float]:
@@ -67,9 +71,11 @@ class ResponseTimes:
         self.usual_s = median_s(late if late.total >= IN_A_ROW else self.before)
         self.bound_s = slow_above_s(self.usual_s, requests.info)
         self._abandoned: list[Burst] = []
+        self.accepted_s = 0.0
         if any(self._has_long_waits(name) for name in names):  # the rest reads all bursts
             polls_s = requests.timeline(names, usual_until=baseline.stop).polls_s.values()
-            self.bound_s = max(self.bound_s, self._accepted_s(), *polls_s)
+            self.accepted_s = self._accepted_s()
+            self.bound_s = max(self.bound_s, self.accepted_s, *polls_s)
             bursts = (burst for name in names for burst in interruptible(self._latency.bursts(name)))
             self._abandoned = [burst for burst in bursts if burst.ending == Ending.ABANDONED]
         # The first requests add evidence, unless they were slow.

@@ -1,7 +1,9 @@
 """Decides, for each request name and for all together, whether its times were normal again after each fault.
 
-Only the seconds between a heal and the next fault count, so a node that stays down by plan may cost any time. Names
-together are counted against their separate bounds, because a script that moves on to slower pages is no slower server.
+Only the seconds between a heal and the next fault decide that, so a node that stays down by plan may cost any time.
+The slow seconds before a heal only add to the recovery time.
+
+Names together are counted against their separate bounds, because a script may move on to slower pages.
 """
 
 import math
@@ -11,18 +13,29 @@ from dataclasses import dataclass, field
 from itertools import pairwise, takewhile
 from typing import Final
 
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, Counts
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact, State
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, State, only_slows
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
 from swarmproof.judge.outages.request_timeline import BASELINE_S
-from swarmproof.judge.outages.slowdowns.comparison import SlowStretch, excess, slow_stretches, total
+from swarmproof.judge.outages.slowdowns.comparison import (
+    SLOWDOWN_FACTOR,
+    SlowStretch,
+    excess,
+    partly_slow_stretches,
+    slow_stretches,
+    total,
+)
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes, median_s
 from swarmproof.judge.outages.subjects import Requests
+from swarmproof.records.loads.spikes import scheduled_spikes
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import SERVICE
+from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.spike_protocol import GRACE_S
 
 #: A slowdown that begins so long after the deadline is not the fault's.
 _UNRELATED_S: Final = 30
@@ -32,12 +45,22 @@ _FALLING: Final = 0.99
 _RISING: Final = 1.5
 #: The machine has become busy if the share of time in which the generator is stalled has grown by this much.
 _BUSIER: Final = 0.1
+#: A minority whose median is below so many times the bound is only the upper end of times that are allowed.
+_WELL_ABOVE: Final = 1.5
 
 
 def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
     """Add its `slowdowns` to each impact, whose outages must be known."""
-    baseline = Baseline(requests, impacts[0].first)
-    windows = [_Window(impact, requests, baseline) for impact in impacts]
+    # A spike near a fault has no impact, but what it leaves behind is not normal either.
+    spikes = list(map(_seconds_of, scheduled_spikes(requests.load, requests.latency)))
+    stop = min([impacts[0].first, *(spike.start for spike in spikes)])
+    baseline = Baseline(requests, stop, [_seconds_of(impact.fault) for impact in impacts if impact.fault.kind == SPIKE])
+    windows, slowed_until_s = [], 0.0
+    for impact in impacts:
+        if only_slows(impact.fault):
+            slowed_until_s = impact.healed_s
+        may_be_slow = impact.begin_s < slowed_until_s or impact.healed_s >= requests.end_s
+        windows.append(_Window(impact, requests, baseline, spikes, is_timed_before_heal=not may_be_slow))
     pools = {name: set(members) for name, members in requests.pools().items()}
     for name, times in interruptible(_timed_subjects(requests, baseline)):
         shared = [pool for pool in pools if times.names[0] in pools[pool] and not is_tolerated(name, requests)]
@@ -52,6 +75,11 @@ def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
 def is_tolerated(name: str, requests: Requests) -> bool:
     """Whether the user accepts that this name stays slow."""
     return requests.expects_no_recovery(name) or requests.expects_overload(name)
+
+
+def _seconds_of(spike: FaultRecord) -> range:
+    """They include those in which its users finish their tasks, and one more until that is counted."""
+    return range(spike.requested_ns // NS_PER_S, math.ceil((spike.healed_ns or 0) / NS_PER_S + GRACE_S) + 1)
 
 
 def _timed_subjects(requests: Requests, baseline: Baseline) -> Iterator[tuple[str, ResponseTimes]]:
@@ -70,6 +98,13 @@ def _continue_in(later: Impact, impact: Impact, end_s: float) -> None:
             impact.slowdowns[name] |= Slowdown(after_s=round(later.begin_s + normal_s - impact.begin_s, 4))
 
 
+def _with_begin_of(earlier: Sequence[Slowdown], slow: Slowdown) -> Slowdown:
+    """Let a slowdown begin with an earlier one that it continues."""
+    continued = (other for other in earlier if (other.after_s or math.inf) >= slow.began_after_s)
+    first = min([slow, *continued], key=lambda other: other.began_by_s)
+    return slow | Slowdown(began_after_s=first.began_after_s, began_by_s=first.began_by_s)
+
+
 @dataclass
 class _Series:
     """The counts of one name, or of several together, in one window."""
@@ -77,12 +112,24 @@ class _Series:
     members: list[ResponseTimes] = field(default_factory=list)
     by_second: dict[int, Counts] = field(default_factory=dict)
     slow_replies: int = 0
+    before_heal: dict[int, Counts] = field(default_factory=dict)
 
     def add(self, times: ResponseTimes, replies: dict[int, Counts], unanswered: Iterable[tuple[int, Counts]]) -> None:
         self.members.append(times)
         self.slow_replies += sum(counts.failed for counts in replies.values())
         for at_s, counts in interruptible([*replies.items(), *unanswered]):
             self.by_second[at_s] = self.by_second[at_s].plus(counts) if at_s in self.by_second else counts
+
+    def add_before_heal(self, replies: dict[int, Counts]) -> None:
+        for at_s, counts in interruptible(replies.items()):
+            self.before_heal[at_s] = counts.plus(self.before_heal.get(at_s, Counts(0, 0)))
+
+    def slow_median_s(self, first: int, stop: int) -> float:
+        return median_s(merge([times.ended_in(first, stop).above(times.bound_s * US_PER_S) for times in self.members]))
+
+    @property
+    def bound_s(self) -> float:
+        return min(times.bound_s for times in self.members)
 
     @property
     def usual(self) -> Counts:
@@ -95,11 +142,22 @@ class _Series:
 
 
 class _Window:
-    """The whole seconds from the heal of one fault to the next fault."""
+    """The whole seconds from one fault to the next."""
 
-    def __init__(self, impact: Impact, requests: Requests, baseline: Baseline) -> None:
+    def __init__(
+        self,
+        impact: Impact,
+        requests: Requests,
+        baseline: Baseline,
+        spikes: Sequence[range],
+        *,
+        is_timed_before_heal: bool,
+    ) -> None:
         self._impact, self._requests, self._baseline = impact, requests, baseline
         self._first, self._stop = math.ceil(impact.healed_s), min(impact.stop, math.ceil(requests.end_s))
+        self._timed_from = impact.first if is_timed_before_heal else self._first
+        spike_ends = (spike.stop for spike in spikes if spike.start < impact.deadline_s)
+        self._unrelated_s = max([impact.deadline_s, *spike_ends]) + _UNRELATED_S
         self._pools: dict[str, _Series] = defaultdict(_Series)
 
     def add_name(self, name: str, times: ResponseTimes, pools: Sequence[str]) -> None:
@@ -107,9 +165,10 @@ class _Window:
         if outage and outage.state is State.FAILS and not outage.has_ended:
             return  # it is down, which says more
         replies, unanswered = times.replies(self._first, self._stop), list(times.unanswered(self._first, self._stop))
-        alone = _Series()
+        alone, before_heal = _Series(), times.replies(self._timed_from, min(self._first, self._stop))
         for series in (alone, *(self._pools[pool] for pool in pools)):
             series.add(times, replies, unanswered)
+            series.add_before_heal(before_heal)
         if found := self._slowdown(name, alone):
             self._impact.slowdowns[name] = found
 
@@ -118,10 +177,64 @@ class _Window:
         slowdowns = self._impact.slowdowns
         for name, series in self._pools.items():
             known = [slow for slow in slowdowns.values() if not is_tolerated(slow.name, self._requests)]
-            if (found := self._slowdown(name, series)) and all(found.severity > slow.severity for slow in known):
+            if (found := self._slowdown(name, series)) and all(self._is_worse(found, slow) for slow in known):
                 slowdowns[name] = found
 
+    def _is_worse(self, pooled: Slowdown, single: Slowdown) -> bool:
+        """Their seconds differ a little even if both are the same slowdown."""
+        pooled_s, single_s = (self._impact.bounds_by(slow)[1] for slow in (pooled, single))
+        return (pooled.severity, pooled_s) > (single.severity, single_s + 1)
+
     def _slowdown(self, name: str, series: _Series) -> Slowdown | None:
+        """Return the worst one, or else the longest."""
+        found = list(self._from_before_heal(name, series))
+        if most := self._of_majority(name, series):
+            found.insert(0, _with_begin_of(found, most))
+        found += [_with_begin_of(found, slow) for slow in self._of_minority(name, series, most)]
+        return max(found, key=lambda slow: (slow.severity, self._impact.bounds_by(slow)[1]), default=None)
+
+    def _from_before_heal(self, name: str, series: _Series) -> Iterator[Slowdown]:
+        """Yield those that began while the fault was in effect. They decide no verdict."""
+        whole = _Series(series.members, series.before_heal | series.by_second)
+        for stretch in interruptible(slow_stretches(whole.by_second, whole.usual)):
+            first, last = stretch.seconds[0], stretch.seconds[-1]
+            is_unusual = stretch.chance * len(self._requests.subjects) < LUCK
+            if first < min(self._first, last) and is_unusual and not self._was_only_held(stretch):
+                found = self._measure(name, whole, stretch)
+                # The next fault's window may begin within its last second.
+                after_s = found.after_s or round(min(last + 2, self._impact.next_s) - self._impact.begin_s, 4)
+                yield found | Slowdown(after_s=after_s, is_in_time=True)
+
+    def _was_only_held(self, stretch: SlowStretch) -> bool:
+        """Whether it has only the replies at the ends of outages, whose times are known more exactly."""
+        ends_s = [end_s for outage in self._impact.outages.values() for _, end_s in outage.periods]
+        return all(any(-IN_FLIGHT_S < end_s - at_s < 1 + IN_FLIGHT_S for end_s in ends_s) for at_s in stretch.seconds)
+
+    def _of_minority(self, name: str, series: _Series, most: Slowdown | None) -> Iterator[Slowdown]:
+        """Yield those of a large share of the requests, once `most` are normal again."""
+        if any(times.accepted_s for times in series.members):  # a limit that holds allows the times beyond it
+            return
+        # The first second has the requests that the outage held.
+        since_s = min(series.by_second, default=0) + 1.0
+        if most:
+            since_s = round(self._impact.begin_s + (most.after_s or math.inf), 0)
+        rest = {at_s: counts for at_s, counts in series.by_second.items() if at_s >= since_s}
+        for stretch in interruptible(partly_slow_stretches(rest, series.usual)):
+            first, stop = stretch.seconds[0], stretch.seconds[-1] + 1
+            is_evident = stop - first > RELAPSE_S and stretch.chance * len(self._requests.subjects) < BY_CHANCE
+            if not (is_evident and self._follows_fault(stretch, int(since_s))):
+                continue
+            slow_s, bound_s = series.slow_median_s(first, stop), series.bound_s
+            is_noise = slow_s < SLOWDOWN_FACTOR * bound_s and self._may_be_machine(first, stop, slow_s, bound_s)
+            if series.slow_replies >= MIN_FAILURES and slow_s > _WELL_ABOVE * bound_s and not is_noise:
+                yield self._measure(name, series, stretch) | Slowdown(
+                    doubt=SlowdownDoubt.MINORITY,
+                    slow_s=slow_s,
+                    at_least_s=most.at_least_s if most else 0.0,
+                    is_falling=False,
+                )
+
+    def _of_majority(self, name: str, series: _Series) -> Slowdown | None:
         if series.slow_replies < MIN_FAILURES:  # requests that only hang are an outage
             return None
         resumed = min(series.by_second)
@@ -137,7 +250,7 @@ class _Window:
         if first < resumed + RELAPSE_S:
             return last > first  # one slow second has only the requests that the outage held
         if stretch.normal_at is None:
-            return last - first >= RELAPSE_S and first < deadline_s + _UNRELATED_S
+            return last - first >= RELAPSE_S and first < self._unrelated_s
         return last - first >= RECOVERY_BOUND_S and first < deadline_s  # a shorter one can come at any time
 
     def _is_unusual(self, series: _Series, stretch: SlowStretch) -> bool:
@@ -156,10 +269,12 @@ class _Window:
         slow_s = series.median_s(seconds if normal_at else seconds[-BASELINE_S:]) or series.median_s(seconds)
         doubt = self._doubt(series, stretch, slow_s)
         # The requests that were sent in its last moments may have been normal.
-        proven_s = last - min(times.bound_s for times in series.members)
+        proven_s = last - series.bound_s
         is_cut_short = normal_at is None and impact.next_s == math.inf
         is_late = proven_s > impact.deadline_s
         members = series.members
+        # It began when its first requests were sent. The second before may have had a few slow replies too.
+        sent_s = seconds[0] - series.slow_median_s(seconds[0], seconds[0] + 1) - impact.begin_s
         return Slowdown(
             name=name,
             fault=impact.fault.id,
@@ -167,6 +282,10 @@ class _Window:
             slow_s=slow_s,
             at_least_s=0.0 if doubt else round(max(proven_s - impact.begin_s, 0), 4),
             after_s=None if normal_at is None else round(normal_at - impact.begin_s, 4),
+            began_after_s=round(max(sent_s - 1, 0), 4),
+            began_by_s=round(max(sent_s + 1, 0), 4),
+            slow_share=round(stretch.counts.share, 4),
+            has_load_fallen=self._baseline.has_load_fallen(self._first + 1, last),
             is_in_time=not (is_late or is_cut_short),
             doubt=doubt or ("" if is_late else SlowdownDoubt.EARLY_END if is_cut_short else ""),
             is_falling=series.median_s(seconds[-third:]) < _FALLING * series.median_s(seconds[-2 * third : -third]),
@@ -177,7 +296,7 @@ class _Window:
         first, stop, latency = stretch.seconds[0], stretch.seconds[-1] + 1, self._requests.latency
         names = (name for times in series.members for name in times.names)
         served_s = median_s(merge([latency.histogram(name, SERVICE, first, stop) for name in names]))
-        bound_s = min(times.bound_s for times in series.members)
+        bound_s = series.bound_s
         if self._needs_higher_load(series, stretch):
             return SlowdownDoubt.HIGHER_LOAD
         if self._may_be_machine(first, stop, slow_s, bound_s):

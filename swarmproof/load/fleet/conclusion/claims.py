@@ -3,6 +3,7 @@
 the test has                                             records  verdict
 a ledger, an invariant, a store's users, or a threshold  yes      yes
 users that check every reply; --junit-xml, --tolerate    yes      yes; a nonzero exit code of Locust's is kept
+stages with a spike                                      yes      the same
 another option of the extension, or its import           yes      no
 a rate of tasks, --iterations, or a Load                 yes      no
 a setup with a clean-up, which awaits the workers' end   yes      no
@@ -19,6 +20,7 @@ from swarmproof.load.fleet.final_reading import declared_reads
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.own_options import own_option
+from swarmproof.records.loads.spikes import plans_spike
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import MAX_NAMES
 
@@ -50,7 +52,8 @@ def needs_verdict(environment: Environment, recorded: LatencyStore | None = None
             name in one_way or recorded.evidence.is_connection_attempt(name) for name in recorded.operations()
         )
     has_option = any(own_option(environment.parsed_options, name) for name in ("junit_xml", "tolerate"))
-    return has_claims(environment) or checks_replies or has_option
+    run_time_s = getattr(environment.parsed_options, "run_time", None)
+    return has_claims(environment) or checks_replies or has_option or plans_spike(profile_of(environment), run_time_s)
 
 
 def needs_records(environment: Environment) -> bool:

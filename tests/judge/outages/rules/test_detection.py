@@ -72,10 +72,11 @@ def test_a_recovery_is_in_time_late_or_missing(back_s, state, is_late, recovery_
     assert impact.recovery_s == pytest.approx(recovery_s, abs=0.02)
 
 
-def test_a_rolling_fault_is_charged_with_its_longest_outage_and_with_slowness_after_the_heal():
+def test_a_rolling_fault_is_charged_with_its_longest_outage_or_slowdown():
     def bounds_s(kind):
         impact = examined(Trace(faults=[(10, 20)], kind=kind).ok(1, 17).fail(17, 19).ok(19))
-        at_least_s, impact.slowdowns[READ] = impact.recovery_at_least_s, Slowdown(at_least_s=13, after_s=14)
+        at_least_s = impact.recovery_at_least_s
+        impact.slowdowns[READ] = Slowdown(began_after_s=10, began_by_s=10, at_least_s=13, after_s=14)
         return round(at_least_s, 1), impact.slow_bounds_s
 
     assert (bounds_s("kill"), bounds_s(ROLLING)) == ((8.5, (13, 14)), (1.5, (3, 4)))

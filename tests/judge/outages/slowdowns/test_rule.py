@@ -79,11 +79,10 @@ def test_a_request_that_stays_slow_has_not_recovered(harms, more) -> None:
 @pytest.mark.parametrize(
     ("harms", "more"),
     [
-        case("slow only during the fault", slow(10, 12)),
-        case("one slow second", slow(10, 13)),
+        case("one slow second", slow(10, 13), faults=(Fault(10, 12, "cpu-limit"),)),
         case("1 ms to 30 ms", slow(delay_s=0.03), server=Server(takes_s=0.001)),
         case("three times as slow", slow(), server=Server(takes_s=0.1)),
-        case("a slow tail", slow(share=0.2)),
+        case("a slow tail", slow(share=0.1)),
         case("often slow at all times", slow(0, share=0.4), load=USERS._replace(users=2)),
         case("a brief slowdown before the deadline", slow(19, 25)),
         case("a slowdown after the deadline that ends", slow(24, 37), run_time_s=42),
@@ -132,10 +131,6 @@ def test_the_recovery_time_lasts_until_times_are_normal(begin_s, end_s, verdict)
     result = played(slow(begin_s, end_s), limits=("recovery<5s", "recovery<25s")).result
     assert (result.verdict, result.limits) == (verdict, (False, True))
     assert end_s - 12 < result.at_least_s <= end_s - 10 <= result.after_s < end_s - 8
-
-
-def test_the_slowdown_of_a_rolling_fault_counts_from_its_heal() -> None:
-    assert 6 <= played(slow(10, 18), faults=(Fault(8, 12, "rolling-restart"),)).result.after_s < 8
 
 
 @pytest.mark.parametrize(("next_s", "verdict"), [(17, "valid"), (27, "invalid")])
