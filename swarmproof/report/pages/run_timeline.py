@@ -1,12 +1,15 @@
 """The data of the timeline on the report's first screen. Times are seconds since the start of the load."""
 
 from collections import Counter, defaultdict
+from collections.abc import Sequence
+from itertools import pairwise
 from typing import Any, Final
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
-from swarmproof.records.run.phases import WORDS
+from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.phases import BASELINE, WORDS, Phase
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
 from swarmproof.report.pages.outage_section import unplanned_outages
@@ -21,6 +24,7 @@ _WRONG: Final = "wrong data"
 #: The kinds of violation in which an acknowledged write, edit or deletion is gone.
 _LOSSES: Final = ("lost", "lost_edits", "came_back")
 _REF_CHARS: Final = 48
+_SPIKE_WORDS: Final = {f"{when} spike": (f"{when} the spike", when) for when in ("before", "during", "after")}
 
 
 def run_timeline(contents: Contents) -> dict[str, Any]:
@@ -28,7 +32,8 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     faults, writes, series = fault_bands(contents), write_lanes(contents.stored), time_series(contents)
     phases = [
         (phase.name, contents.elapsed_s(phase.begin_ns), contents.elapsed_s(phase.end_ns))
-        for phase in contents.info.phases
+        for recorded in contents.info.phases
+        for phase in _around_spikes(recorded, contents.faults)
     ]
     outages = [(outage.from_s, outage.to_s) for outage in unplanned_outages(contents)]
     outages += [period for fault in faults for period in fault["outages"]]
@@ -39,7 +44,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
     return {
         "range": _range(times_s) if times_s else None,
         "phases": [
-            {"name": name, "labels": WORDS.get(name, [name]), "from": begin_s, "to": end_s}
+            {"name": name, "labels": (WORDS | _SPIKE_WORDS).get(name, [name]), "from": begin_s, "to": end_s}
             for name, begin_s, end_s in phases
         ],
         "leaders": leader_ribbon(contents),
@@ -53,6 +58,16 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "arrivals": arrivals(contents),
         "rate_counts": contents.info.load.rate_counts,
     }
+
+
+def _around_spikes(phase: Phase, faults: Sequence[FaultRecord]) -> list[Phase]:
+    """Divide a baseline at its scheduled spikes, which the supervisor does not know of."""
+    spikes = [fault for fault in faults if fault.is_scheduled_load and fault.requested_ns < phase.end_ns]
+    if phase.name != BASELINE or not spikes:
+        return [phase]
+    over_ns = min(spikes[-1].healed_ns or phase.end_ns, phase.end_ns)
+    periods = zip(_SPIKE_WORDS, pairwise((phase.begin_ns, spikes[0].requested_ns, over_ns, phase.end_ns)), strict=True)
+    return [Phase(name=name, begin_ns=begin_ns, end_ns=end_ns) for name, (begin_ns, end_ns) in periods]
 
 
 def _range(times_s: list[float]) -> tuple[float, float]:

@@ -76,7 +76,10 @@ def users_text(contents: Contents, fault: FaultRecord) -> str:
     users = users_of(contents, fault)
     if not (users and users.has_victims):
         return ""
-    return describe_users(users, recovery_of_fault(fault, recovery_time(contents)).after_s)
+    recovery = recovery_time(contents)
+    text = describe_users(users, recovery_of_fault(fault, recovery).after_s)
+    is_still_slow = any(slow.fault == fault.id and slow.after_s is None for slow in recovery.slowdowns)
+    return f"{text}; the replies stayed slow" if is_still_slow else text
 
 
 def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_timeouts: bool = False) -> str:

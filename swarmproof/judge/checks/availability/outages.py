@@ -40,6 +40,7 @@ from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.faults import SPIKE
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.phases import ABORTED, BY_HAND
 
@@ -124,13 +125,14 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     if outage.is_late:
         # Of rare names, the next success says little about when the server was back.
         back_s = max(min(other.end_s for other in alike), *(other.last_s for other in alike))
-        return late_recovery(back_s - impact.healed_s, impact.bound_s)
+        return late_recovery(back_s - impact.healed_s, impact.bound_s, end_in_words(impact))
     if outage.state is State.FAILS:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
-        seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after the heal"
+        end = end_in_words(impact)
+        seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after {end}"
         step = "see in the server's log why it still fails"
         if _has_quiet_streams(outage):
-            seen, step = f"its streams still lacked events {after_s:.0f} s after the heal", _WHY_QUIET
+            seen, step = f"its streams still lacked events {after_s:.0f} s after {end}", _WHY_QUIET
         if _are_rejected(case, names, impact):
             step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
         if _is_overloaded(case, names, impact.deadline_s, impact.stop):
@@ -178,10 +180,15 @@ def work_beyond_deadline(case: Case, impact: Impact, who: str) -> str:
     return f"let {who} work until {until_s} s, with longer stages or more iterations, or move the fault"
 
 
-def late_recovery(after_s: float, bound_s: float) -> Message:
-    """Return the clause about a recovery that came so long after the heal."""
+def end_in_words(impact: Impact) -> str:
+    """Return the moment from which a deadline counts. Nothing is healed after a spike."""
+    return "the spike" if impact.fault.kind == SPIKE else "the heal"
+
+
+def late_recovery(after_s: float, bound_s: float, end: str = "the heal") -> Message:
+    """Return the clause about a recovery that came so long after `end`."""
     return Message(
-        f"recovered {after_s:.1f} s after the heal, later than the deadline of {bound_s:g} s",
+        f"recovered {after_s:.1f} s after {end}, later than the deadline of {bound_s:g} s",
         f"if that is acceptable, set recovery_within_s = {_rounded_up(1.25 * after_s)} under [evidence]",
     )
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from swarmproof.core.message import Message
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability.outages import how_to_decide, late_recovery
+from swarmproof.judge.checks.availability.outages import end_in_words, how_to_decide, late_recovery
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
 from swarmproof.judge.outages.detection import Impact
@@ -47,7 +47,8 @@ def slowdown_findings(case: Case) -> Iterator[Finding]:
 
 
 def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
-    times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before the fault"
+    times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before"
+    end = end_in_words(impact)
     when = "at the end" if slow.after_s is None else "after the deadline"
     if slow.doubt == SlowdownDoubt.MINORITY:
         return Message(
@@ -61,12 +62,12 @@ def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
     if slow.after_s is not None:
         after_s = impact.begin_s + slow.after_s - impact.healed_s
         if slow.has_load_fallen:
-            text = f"stayed slow ({times}) until the load had fallen, {after_s:.0f} s after the heal"
+            text = f"stayed slow ({times}) until the load had fallen, {after_s:.0f} s after {end}"
             return Message(text, f"{_ADD_CAPACITY}; to time the recovery, hold the load for longer")
-        late = late_recovery(after_s, impact.bound_s)
+        late = late_recovery(after_s, impact.bound_s, end)
         return Message(f"stayed slow ({times}), and {late.sentence}", late.next_step)
     watched_s = min(case.outages.requests.end_s, impact.next_s) - impact.healed_s
-    text = f"did not recover: still slow {watched_s:.0f} s after the heal ({times})"
+    text = f"did not recover: still slow {watched_s:.0f} s after {end} ({times})"
     if slow.is_falling:
         longer = "run longer" if case.info.ending.cap_s is None else "raise recovery_within_s under [evidence]"
         step = f"its times were falling, as when a backlog drains: {_ADD_CAPACITY}"
