@@ -4,10 +4,11 @@ import pytest
 
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
+from swarmproof.judge.outages.detection import State
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.loads.spikes import plans_spike
 from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario
+from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
 from tests.ground_truth.spikes.test_scheduled import QUEUE, SPIKE, run_of
 
 
@@ -75,3 +76,20 @@ def test_one_request_that_is_not_yet_slow_may_be_unanswered_at_the_end(end_s, us
     loads = Load(users=50, names=(READ,), rate=SPIKE), Load(users, (3, 3), (WRITE,), ramp_s=0)
     harms = Harm(Effect.SLOW, 0, 19, names=WRITE, delay_s=1), Harm(Effect.HOLD, 19, names=WRITE)
     assert play(Scenario(loads, harms=harms, faults=faults, run_time_s=end_s, within_s=20)).result.verdict == verdict
+
+
+def test_a_later_spike_does_not_blame_the_fault_for_an_unrelated_slowdown():
+    harms = (Harm(Effect.SLOW, 52, 62, delay_s=0.5),)
+    run = run_of("2 for 62s, 4 for 3s, 2", harms=harms, faults=(Fault(8, 9),), run_time_s=80)
+    assert run.result.verdict == "valid"
+
+
+def test_a_name_that_works_is_not_untried_for_a_request_in_flight():
+    run = run_of("0.5 for 20s, 1 for 4s, 0.5", server=Server(takes_s=1.9, spread=0), run_time_s=39.7)
+    assert run.case.impacts[0].outages[READ].state is State.WORKS
+
+
+def test_a_last_request_that_failed_was_not_in_flight():
+    assert (
+        run_of("1 for 20s, 2 for 2s, 1", harms=(Harm(Effect.FAIL, 24.5),), run_time_s=25.5).result.verdict == "unknown"
+    )

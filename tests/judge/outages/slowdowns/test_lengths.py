@@ -52,6 +52,11 @@ def test_these_slow_seconds_do_not_count(harms, more) -> None:
     assert not slowdowns(played(*harms, **more))
 
 
+def test_held_replies_on_both_sides_of_a_whole_second_are_no_slowdown() -> None:
+    end_s = 15 - played(run_time_s=1).world.start_s % 1 - 0.01
+    assert not slowdowns(played(Harm(Effect.HOLD, 10, end_s), faults=(Fault(10, 16),), load=RATE))
+
+
 def test_a_late_slowdown_counts_from_its_begin_too() -> None:
     result = played(slow(10, 30, names=READ), faults=(Fault(8, 16, "spike"),)).result
     assert (result.verdict, result.after_s) == ("invalid", pytest.approx(21.5, abs=1.5))
