@@ -328,7 +328,8 @@ class Client(BaseClient):
                 if failure is None or allow_error(failure, allow_errors):
                     call_ns, return_ns = first_call_ns or call.call_ns, call.return_ns
                     pace.returned(return_ns, greenlet := getcurrent())
-                    LATEST_REPLY.keep((greenlet, recording.request_type, name, call_ns, reply, request))
+                    keep = LATEST_REPLY.keep  # calling a slot like a method is slower
+                    keep((greenlet, recording.request_type, name, call_ns, reply, request))
                     recording.succeeded(name, intended_ns, call_ns, return_ns, length, reply)
                     if observer is not None:
                         observer.add_outcome(outcome_of(self, name, request, call_ns, failure, reply=reply))

@@ -261,9 +261,8 @@ class FastHttpSession(SessionState):
             trip.redirects = self._max_redirects if max_redirects is None else max_redirects
         trip.retries = self._max_retries if max_retries is None else max_retries
         note = None if log is None else partial(note_response, log, before)
-        return self._conclude(
-            Manner(recording, name, catch_response, context, expect), intended_ns, trip, outcome, note
-        )
+        fields = recording, name, catch_response, context, expect  # `Manner()` would cost a Python frame
+        return self._conclude(tuple.__new__(Manner, fields), intended_ns, trip, outcome, note)
 
     def _accept(self, template: Template, answer: Answer) -> bytes | None:
         """Store the cookies of a successful response and return its decoded body. None: it needs `_conclude`."""

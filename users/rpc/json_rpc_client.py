@@ -82,9 +82,9 @@ class JsonCallClient(MethodClient):
             )
         if name is None:
             name = method
-        pace = self.pace
+        pace, recording = self.pace, self.recording
         intended_ns = pace.intended()
-        self.recording.control.sent += 1
+        recording.control.sent += 1
         call.call_ns = call.return_ns = 0
         try:
             reply = connection.exchange(request_id, _frame(FIN_TEXT, text), call)
@@ -108,8 +108,9 @@ class JsonCallClient(MethodClient):
             return None
         return_ns = call.return_ns
         pace.returned(return_ns, greenlet := getcurrent())
-        LATEST_REPLY.keep((greenlet, self.recording.request_type, name, call.call_ns, reply, params))
-        self.recording.succeeded(name, intended_ns, call.call_ns, return_ns, 0, reply)
+        keep = LATEST_REPLY.keep  # calling a slot like a method is slower
+        keep((greenlet, recording.request_type, name, call.call_ns, reply, params))
+        recording.succeeded(name, intended_ns, call.call_ns, return_ns, 0, reply)
         self.last_failure = None
         return result
 
