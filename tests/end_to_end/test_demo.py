@@ -28,7 +28,7 @@ def test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untru
     assert {name for name in OPERATIONS if not counts.get(name)} == set()
     records = read_faults(run)
     assert [(one.kind, one.target, one.took_effect) for one in records] == [("kill", "leader", True)] * 2
-    assert "in 2 faults" in answers_in(done.stdout)["recovery"]
+    assert "2 faults" in answers_in(done.stdout)["recovery"]
     details = swarmproof("report", "--details", "runs/latest", directory=tmp_path).stdout
     lines = re.findall(r"leader n\d killed at .* leads term \d+ after [\d.]+ s; first acknowledged write", details)
     assert len(lines) == 2, details

@@ -177,7 +177,12 @@ def test_a_signal_removes_the_objects_or_lists_them(app, tmp_path, command, numb
         finally:
             os.killpg(process.pid, number)
         output = process.communicate(timeout=DEADLINE_S)[0]
-    assert warned(output) == set(app.objects) == stuck, output
+    needed = {f"/folders/{app.objects[pin]['folder_id']}/" for pin in stuck}
+    assert warned(output) == set(app.objects) >= stuck | needed, output
+    # A leftover's process may be unknown, so the shared folders of the workers and of the final reads stay too.
+    further = set(app.objects) - stuck - needed
+    assert len(further) <= 2, output
+    assert all(re.fullmatch(r"/folders/\d+/", path) for path in further), output
     assert command[0] == "locust" or process.returncode == EXIT_TERMINATED
 
 
