@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.baseline import ENOUGH, KEPT, LUCK, Counts, chance_of
 from swarmproof.records.run.run_info import RunInfo
 
@@ -45,7 +46,8 @@ def partly_slow_stretches(by_second: Mapping[int, Counts], usual: Counts) -> Ite
     """
     rise = (1 - KEPT) * (1 - usual.share)
     seconds = sorted(by_second)
-    slow = [place for place, at_s in enumerate(seconds) if by_second[at_s].share > usual.share + rise / 2]
+    shares = (by_second[at_s].share for at_s in interruptible(seconds))
+    slow = [place for place, share in enumerate(shares) if share > usual.share + rise / 2]
     begin = min(slow, default=0)
     for place, following in pairwise([*slow, len(seconds)]):
         gap = seconds[place + 1 : following]
@@ -63,7 +65,7 @@ def slow_stretches(by_second: Mapping[int, Counts], usual: Counts) -> Iterator[S
     normal_left = total(by_second.values()).ok
     while begin < len(seconds):
         summed, most, stop = 0.0, 0.0, begin + 1
-        for place in range(begin, len(seconds)):
+        for place in interruptible(range(begin, len(seconds))):
             summed += excess(by_second[seconds[place]], usual)
             if summed <= 0:
                 break
