@@ -174,6 +174,7 @@ class Recording:
 
     def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
         recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome)
+        recorder.latency.newest = None
         count_request(life_of(getcurrent()), operation, outcome, self.class_name)
         if outcome == OK:
             self._note_success(operation, call_ns, return_ns)

@@ -134,6 +134,7 @@ class Tally:
                 recorder.latency.record(self.operation, intended_ns, call_ns, return_ns)
                 responses_ns.append(return_ns - intended_ns)
         if responses_ns:
+            recorder.latency.newest = None
             self._count_for_class(len(responses_ns), return_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum

@@ -100,7 +100,8 @@ class LatencyRecorder:
         self._waits: dict[str, dict[int, Waits]] = {}
         self._untimed: dict[str, Counter[int]] = {}
         self._refused: dict[str, Counter[int]] = {}
-        #: The one that was recorded last: its operation and its response time.
+        #: The operation and response time of the last record, so that a script's event for it is not counted again.
+        #: Our clients clear it, because another user's request may have the same name and time.
         self.newest: tuple[str, int] | None = None
         #: When users are told to stop their waiting is over (ns); None while they are not.
         self.stopped_ns: int | None = None
@@ -154,6 +155,7 @@ class LatencyRecorder:
     def cancelled(self, operation: str, intended_ns: int, call_ns: int, now_ns: int) -> None:
         """One whose user is stopped now, while it waits."""
         self.record(operation, intended_ns, call_ns, now_ns, CANCELLED)
+        self.newest = None
         until_ns = now_ns if self.stopped_ns is None else min(now_ns, self.stopped_ns)
         if until_ns > intended_ns and not self._is_of_listener(call_ns):
             waits = self._waits.setdefault(operation, {}).setdefault(now_ns // NS_PER_S, Waits())

@@ -127,7 +127,6 @@ class OthersRequests:
             recorder.evidence.heard.add(operation)
             since_ns = waiting_since_ns(now_ns - took_ns, now_ns)
             recorder.latency.cancelled(operation, since_ns - note_request(greenlet, since_ns), since_ns, now_ns)
-            recorder.latency.newest = None
             count_foreign_request(life_of(greenlet), operation, CANCELLED, now_ns - since_ns, now_ns)
             return
         note_loss(greenlet, now_ns if exception else None)

@@ -18,6 +18,7 @@ from requests import Response
 
 from swarmproof.judge import judge
 from swarmproof.load.fleet.observing.other_clients import OthersRequests, record_all_requests
+from swarmproof.load.recording.statistics import Tally
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
@@ -54,6 +55,14 @@ def test_times_are_kept_to_the_microsecond_and_failures_are_failures(hear: Any) 
     assert store.histogram("GET /a").min_us == 1234
     assert store.histogram("GET /a").max_us == 7000
     assert store.evidence.heard == {"GET /a"}
+
+
+def test_a_request_with_the_name_and_time_of_our_last_one_is_counted_too(hear):
+    ours, now_ns = Tally(Environment(), "GET /a", "GET", "/a", 0), time.monotonic_ns()
+    ours.add(now_ns - 7_000_000, now_ns - 7_000_000, now_ns)
+    ours.record_few(1)
+    hear(request_type="GET", name="/a", response_time=7)
+    assert recorded().outcomes("GET /a") == (2, 0, 0, 0)
 
 
 @pytest.mark.parametrize("base", [HttpUser, FastHttpUser])
