@@ -2,17 +2,16 @@
 
     python -m scripts.reference          # a test compares the page with this output
 
-A plan key is described by the docstring below its field.
+A plan key is described by the docstring below its field. The same command writes the page of `catalogue`.
 """
 
 import ast
 import inspect
 import json
-import re
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -22,13 +21,11 @@ from pydantic import BaseModel
 from pydantic_core import PydanticUndefined
 
 import swarmproof
+from scripts import catalogue
 from swarmproof.commands.cli import app
 from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge.claims import CLAIMS
-from swarmproof.judge.kinds.row import Kind
-from swarmproof.judge.kinds.table import KINDS, default_next_step
-from swarmproof.judge.questions import INVALID, NOTED, UNKNOWN, Question
 from swarmproof.records.workloads import KEYS, SPECS
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.load_tables import ClassTable, KubernetesTable, LoadTable, StageTable
@@ -38,10 +35,6 @@ from swarmproof.targets.tables import TABLES, ClusterTable
 
 ROOT: Final = Path(__file__).resolve().parent.parent
 PAGE: Final = ROOT / "docs/reference/plans-and-cli.md"
-VERDICTS: Final = ROOT / "docs/reference/verdicts.md"
-UNKNOWN_PAGE: Final = ROOT / "docs/reference/unknown.md"
-#: An entry of that page, with the messages and the kinds that it gives a remedy for.
-REMEDY: Final = re.compile(r"^- \*\*(.+)\*\* \((.+?)\)\. ", re.MULTILINE)
 
 MODELS: Final[dict[str, type[BaseModel]]] = {
     "Top level": Plan,
@@ -124,8 +117,8 @@ The required `kind` is one of these systems:
 ### [evidence]
 
 - `writes_before_kill` (default 1): Writes needed in the 100 ms (for a `command`, 2 s) before each kill.
-- `recovery_within_s` (default 10, [or more](faults.md#the-deadline)): How soon after a heal everything must work again.
-- `slowdown_factor` (default 5): A request is [slow](faults.md#slow-requests) above so many times its earlier median.
+- `recovery_within_s` (default 10, [or more](recovery.md#the-deadline)): How soon after a fault all must work again.
+- `slowdown_factor` (default 5): A request is [slow](recovery.md#slow-requests) above so many times its earlier median.
 
 ## Workloads
 
@@ -169,44 +162,10 @@ Entries = dict[str, list[Option]]
 
 
 def main() -> None:
-    """Write the page, and the tables of kinds in verdicts.md and unknown.md."""
-    UNKNOWN_PAGE.write_text(with_remedies(UNKNOWN_PAGE.read_text("utf-8")), encoding="utf-8")
-    VERDICTS.write_text(with_kinds(VERDICTS.read_text("utf-8")), encoding="utf-8")
-    PAGE.write_text(page(), encoding="utf-8")
-    print(f"wrote {PAGE.relative_to(ROOT)}")
-
-
-def with_kinds(text: str) -> str:
-    """Return verdicts.md with its tables renewed from the table of kinds."""
-    kinds = sorted(KINDS.items(), key=lambda item: (list(Question).index(item[1].question), item[0].lower()))
-    of_checks = [(name, kind.meaning) for name, kind in kinds if not kind.is_observation]
-    text = _with_table(text, ("Kind", "Meaning"), of_checks)
-    for effect, title in ((INVALID, "INVALID"), (UNKNOWN, "UNKNOWN"), (NOTED, "Noted")):
-        rows = [(name, kind.meaning, _explanations(kind)) for name, kind in kinds if kind.effect == effect]
-        text = _with_table(text, (title, "What was observed", "Explained by"), rows)
-    return text
-
-
-def with_remedies(text: str) -> str:
-    """Return unknown.md with a table of the remedies for those kinds that have no entry on the page."""
-    covered = {name for _, names in REMEDY.findall(text) for name in names.split(", ")}
-    kinds_by_step: dict[str, list[str]] = {}
-    for name, kind in sorted(KINDS.items()):
-        if kind.can_be_unknown and name not in covered:
-            kinds_by_step.setdefault(default_next_step(name, UNKNOWN), []).append(name)
-    rows = [(", ".join(names), f"{step[0].upper()}{step[1:]}.") for step, names in kinds_by_step.items()]
-    return _with_table(text, ("Kind", "What to do"), rows)
-
-
-def _explanations(kind: Kind) -> str:
-    fault = f"a {_names(kind.fault_kinds)} fault" if kind.fault_kinds else "a fault"
-    return ", ".join([f"`{name}`" for name in kind.tolerances] + [fault] * kind.by_fault) or "nothing"
-
-
-def _with_table(text: str, columns: Sequence[str], rows: Iterable[Iterable[str]]) -> str:
-    head = f"| {' | '.join(columns)} |\n{'|---' * len(columns)}|\n"
-    before, _, rest = text.partition(head)
-    return before + head + "".join(f"| {' | '.join(row)} |\n" for row in rows) + rest[rest.index("\n\n") + 1 :]
+    """Write the page, and the catalogue of findings."""
+    for path, text in ((PAGE, page()), (catalogue.PAGE, catalogue.page())):
+        path.write_text(text, encoding="utf-8")
+        print(f"wrote {path.relative_to(ROOT)}")
 
 
 def page() -> str:

@@ -273,8 +273,8 @@ SCENES = {
             Step("swarmproof report before/2* after/2*", says=("at least 5 runs", "trend.html")),
         ),
     ),
-    "verdicts": Scene(
-        "docs/reference/verdicts.md",
+    "claims": Scene(
+        "docs/reference/claims.md",
         (Step("swarmproof check lost-write.jsonl", says=("an acknowledged write was lost",), code=1),),
     ),
     "history": Scene(

@@ -53,8 +53,6 @@ def test_nothing_speaks_of_a_machine_it_was_made_on() -> None:
 def test_the_reference_is_that_of_the_code() -> None:
     written = reference.PAGE.read_text(encoding="utf-8")
     assert written == reference.page(), "run `python -m scripts.reference`"
-    verdicts = reference.VERDICTS.read_text(encoding="utf-8")
-    assert verdicts == reference.with_kinds(verdicts), "run `python -m scripts.reference`"
 
 
 def test_the_reference_has_every_kind_of_target_and_every_key() -> None:

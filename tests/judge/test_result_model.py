@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from scripts import reference
+from scripts import catalogue
 from swarmproof.core.message import Message
 from swarmproof.judge import imported_checks, judge
 from swarmproof.judge.answers import decide
@@ -77,8 +77,8 @@ def test_a_new_kind_is_one_row_and_its_detection(tmp_path, monkeypatch):
     assert (finding.question, finding.effect, finding.next_step) == (RECOVERY, UNKNOWN, row.remedy)
     run.write_json("run.json", run.read_json("run.json") | {"tolerate": ["fumes{db}"]})
     assert judge(run, write=False).verdict == VALID
-    assert "| smoke | A server smoked | `fumes` |" in reference.with_kinds(reference.VERDICTS.read_text("utf-8"))
-    assert "| smoke | Open a window. |" in reference.with_remedies(reference.UNKNOWN_PAGE.read_text("utf-8"))
+    entry = catalogue.page().partition("### smoke\n")[2].partition("##")[0]
+    assert [part for part in ("A server smoked", "UNKNOWN", "`fumes`", "Open a window.") if part not in entry] == []
 
 
 @pytest.mark.parametrize("kind", ["smoke", "liveness", LOST_WRITES, "tolerated"])

@@ -2,7 +2,7 @@
 
 A remedy must fit every finding of its kind. If the kind does not imply a cause, it says where the evidence is.
 
-`python -m scripts.reference` generates the tables in docs/reference/verdicts.md and unknown.md from it.
+`python -m scripts.reference` generates docs/reference/catalogue.md from it and from scripts/catalogue.toml.
 """
 
 from typing import Final

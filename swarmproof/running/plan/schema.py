@@ -73,7 +73,7 @@ class Plan(BaseModel):
     seed: int = Field(1, ge=0)
     """Seeds all random choices: fault times, fault targets and arrivals."""
     claims: AnyClaim = LINEARIZABLE
-    """The [consistency model](verdicts.md#claims) to check. Each workload has its default."""
+    """The [consistency model](claims.md) to check. Each workload has its default."""
     folder: PathText | None = None
     """The folder that the plan's relative paths start from, itself relative to the plan. Default: the plan's own."""
     network: Literal["auto", "namespaces", "proxy"] = "auto"

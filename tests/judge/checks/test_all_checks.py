@@ -1,4 +1,4 @@
-"""A check is a file in the folder, a line in the list, and a row in the manual."""
+"""A check is a file in the folder, a line in the list, and an entry in the manual."""
 
 from importlib import import_module
 from pkgutil import walk_packages
@@ -12,5 +12,5 @@ def test_every_check_is_run_and_documented() -> None:
     found = {module.NAME: module.assess for module in modules if hasattr(module, "NAME")}
     assert set(found.values()) == set(judging.CHECKS)
     assert len(found) == len(judging.CHECKS)
-    manual = (ROOT / "docs/reference/verdicts.md").read_text(encoding="utf-8")
-    assert [name for name in found if f"\n| {name} | " not in manual] == []
+    manual = (ROOT / "docs/reference/catalogue.md").read_text(encoding="utf-8")
+    assert [name for name in found if f"\n### {name}\n" not in manual] == []

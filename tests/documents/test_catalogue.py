@@ -1,0 +1,28 @@
+"""The catalogue of findings describes the kinds that exist, and quotes messages that exist."""
+
+import re
+
+import pytest
+
+from scripts import catalogue
+from swarmproof.judge.kinds.table import KINDS
+from tests.support.processes import ROOT
+
+NOTES = catalogue.read_notes()
+
+
+def test_the_page_is_that_of_the_code() -> None:
+    assert catalogue.PAGE.read_text(encoding="utf-8") == catalogue.page(), "run `python -m scripts.reference`"
+
+
+def test_the_notes_are_about_kinds_that_exist() -> None:
+    assert NOTES.keys() - KINDS.keys() == set()
+
+
+@pytest.mark.further
+def test_every_quoted_message_is_in_the_source() -> None:
+    source = b"".join(path.read_bytes() for path in (ROOT / "swarmproof").rglob("*.py"))
+    quotes = [quote for notes in NOTES.values() for text in notes.messages for quote in re.findall(r'"([^"]+)"', text)]
+    assert quotes
+    missing = [part for quote in quotes for part in quote.split(" ... ") if part.encode() not in source]
+    assert missing == [], "change them in scripts/catalogue.toml, and run `python -m scripts.reference`"
