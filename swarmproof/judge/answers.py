@@ -29,7 +29,7 @@ from swarmproof.records.run.service_kinds import in_one_line
 __all__ = ["Answer", "Decision", "Finding", "LostWrites", "Question", "Value", "decide", "harness_error"]
 
 _EXIT_CODES: Final = {INVALID: EXIT_INVALID, HARNESS_ERROR: EXIT_HARNESS, UNKNOWN: EXIT_UNKNOWN, MISSED: EXIT_THRESHOLD}
-#: The order of equally bad findings. An unsound test comes first, because the others may follow from it.
+#: The order of equally bad findings. A problem of the test comes first, because the others may follow from it.
 _ORDER: Final = (TEST, DATA, REPLIES, RECOVERY, LIMITS)
 #: The order of passes: what a user has to ask for comes before what every run checks.
 _ORDER_OF_PASSES: Final = (DATA, RECOVERY, LIMITS, REPLIES, TEST)
@@ -148,7 +148,7 @@ def _answer(question: Question, findings: Sequence[Finding]) -> Answer:
         tolerated = (finding.sentence for finding in about if kind_of(finding.kind).waives_question)
         return Answer(question, Value.NOT_ASKED, next(tolerated, _why_not_asked(question, findings)), about)
     if any(_undermines(finding, question) for finding in findings):
-        return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test was not sound", about)
+        return Answer(question, Value.UNKNOWN, "nothing wrong was found, but the test did not run as planned", about)
     if rejected := next((finding for finding in about if kind_of(finding.kind).leaves_answer_open), None):
         return Answer(question, Value.UNKNOWN, rejected.sentence, about)
     return Answer(question, Value.YES, passed.sentence, about)
@@ -163,7 +163,7 @@ def _why_not_asked(question: Question, findings: Sequence[Finding]) -> str:
 
 
 def _undermines(finding: Finding, question: Question) -> bool:
-    """An unsound test leaves every pass open, except that lag changes no reply and no count of writes."""
+    """A problem of the test leaves every pass open, except that lag changes no reply and no count of writes."""
     is_harmless = question in (REPLIES, DATA) and _only_distorts_times(finding)
     return finding.question == TEST and finding.effect in FAILING and not is_harmless
 

@@ -22,7 +22,7 @@ EFFECTS: Final = (*FAILING, NOTED, VALID)
 
 
 class Question(StrEnum):
-    """Were the replies right, was the data kept, did it recover, were the limits met, was the test sound?"""
+    """Were the replies right, was the data kept, did it recover, were the limits met, did the test go as planned?"""
 
     REPLIES = "replies"
     DATA = "data"

@@ -4,8 +4,8 @@ verdict INVALID   orders: 22 of 145 acknowledged writes were lost when db was ki
 clients   3 of 148 requests failed, none was wrong; POST /orders: 12% failed during the fault
 lost      22 of 145, all acknowledged in the 0.8 s before the kill
 recovery  every request worked again within 5.38 s
-limits    none set
-test      sound; 20 users ran 148 tasks; 3 things were not checked (--details)
+limits    none were set
+test      20 users ran 148 tasks; the script raised no exception; the load generator kept up
 
 The values are the judge's. This only words them, and states each cause once.
 """
@@ -21,15 +21,26 @@ from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.checks.performance.limits import Limit, stored_limits
 from swarmproof.judge.claims import KEYS, LINEARIZABLE
-from swarmproof.judge.kinds import LATE_RECOVERY, NEVER_WORKED, NO_FAILOVER, UNSERVED_USERS
+from swarmproof.judge.kinds import (
+    GENERATOR_TROUBLE,
+    LATE_RECOVERY,
+    MISSED_ARRIVALS,
+    NEVER_WORKED,
+    NO_FAILOVER,
+    UNFINISHED_RUN,
+    UNRECORDED_WORKER,
+    UNSERVED_USERS,
+    USER_LIMIT,
+)
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.contents import Contents
-from swarmproof.report.numbers import count, some
+from swarmproof.report.numbers import some
 from swarmproof.report.result import Result
 from swarmproof.report.topics.clients import clients_text, reply_checks_text
+from swarmproof.report.topics.generator import keeping_up_text
 from swarmproof.report.topics.ledgers import caught_up_text
 from swarmproof.report.topics.load_account import connections_summary, load_summary
 from swarmproof.report.topics.losses import kept_text, known_counts, losses_by_check
@@ -53,10 +64,12 @@ QUESTIONS: Final = {
     DATA: "Was the data kept?",
     RECOVERY: "Did it recover?",
     LIMITS: "Were the limits met?",
-    TEST: "Was the test sound?",
+    TEST: "Did the test run as planned?",
 }
 #: A row names so many ledgers or limits.
 _NAMED: Final = 2
+#: With these findings, the figures of the load generator cover only a part of the load.
+_INCOMPLETE: Final = frozenset({DAMAGED_RECORDS, UNFINISHED_RUN, UNRECORDED_WORKER})
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +164,7 @@ class _Writer:
             for question, text in zip(Question, texts, strict=True)
         )
         untold = [found for found in (*decision.problems, *decision.noted) if found.sentence not in self._stated]
+        untold = [found for found in untold if found.effect in FAILING or not clients.startswith(found.sentence)]
         advice = decision.next_steps or [suggestion(self._contents, decision)]
         steps = tuple(redact(completed(step, self._contents)) for step in advice)
         remarks = tuple(remarks_of(self._contents, result, untold))
@@ -170,9 +184,9 @@ class _Writer:
         return f"{answer} (see above)" if problem.sentence in self._stated else f"{answer}: {self._state(problem)}"
 
     def _qualified(self, question: Question, text: str) -> str:
-        """Good figures are no answer if the test was not sound."""
+        """Good figures are no answer if the test did not run as planned."""
         is_unproven = self._answers[question].value is Value.UNKNOWN
-        return f"unknown, because the test was not sound ({text})" if is_unproven else text
+        return f"unknown, because the test did not run as planned ({text})" if is_unproven else text
 
     def _why_valid(self) -> str:
         names = self._invariants
@@ -269,7 +283,7 @@ class _Writer:
         results, problem = self._stored.check("thresholds").limits.results, self._problem(LIMITS)
         if not problem:
             if not results:
-                return "none set" if self._stored and not self._answers[LIMITS].findings else "not checked"
+                return "none were set" if self._stored and not self._answers[LIMITS].findings else "not checked"
             met = f"{len(results)} of {len(results)} met"
             return self._qualified(LIMITS, f"{met}: {name_some([result.limit for result in results], _NAMED)}")
         missed, undecided = ([result for result in results if result.verdict == word] for word in (MISSED, UNKNOWN))
@@ -285,25 +299,44 @@ class _Writer:
         return f"{text}: {names}" if is_stated else self._because(text, problem)
 
     def _test(self) -> str:
-        answer, load = self._answers[TEST], load_summary(self._contents)
-        if problem := self._problem(TEST):
-            parts = [self._because("ended early" if self._result.fatal_exit else "not sound", problem), load]
+        """Say what the users ran, and what was measured about the script and the load generator."""
+        answer, problem, result = self._answers[TEST], self._problem(TEST), self._result
+        if problem and problem.sentence in self._stated:
+            lead = f"{'ended early' if result.fatal_exit else 'inconclusive'} (see above)"
+        elif problem:
+            lead = self._state(problem)
         elif answer.value is Value.YES:
-            parts = ["sound, but too short to show the recovery" if self._is_too_short() else "sound", load]
+            lead = "the load ended too early to show the recovery" if self._is_too_short() else ""
         else:
-            parts = [answer.sentence, load]
-        parts.append(reply_checks_text(self._contents))
-        if omitted := len(self._result.not_checked):
-            fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
-            requests = [request for check in self._stored.checks for request in check.facts.unsent_requests]
-            kinds = {"request": requests, "field": fields}
-            listed = [
-                f"the {kind}{'s' if names[1:] else ''} {name_some(names)}" for kind, names in kinds.items() if names
-            ]
-            named = f", including {' and '.join(listed)}" if listed else ""
-            things = "things were" if omitted > 1 else "thing was"
-            parts.append(f"{count(omitted)} {things} not checked{named} (--details)")
-        return "; ".join(filter(None, parts))
+            lead = answer.sentence
+        parts = [lead, load_summary(self._contents), self._script(), self._generator()]
+        parts += [reply_checks_text(self._contents), self._unchecked_names()]
+        return "; ".join(filter(None, parts)) or answer.sentence
+
+    def _script(self) -> str:
+        """A finding or a remark has the exceptions. Their absence counts only if the test ran and was recorded."""
+        evidence = (self._contents.with_warm_up or self._contents.latency).evidence
+        if self._answers[TEST].value is not Value.YES or not evidence.load.classes:
+            return ""
+        exceptions = sum(what.count for place, what in evidence.raised.items() if not place.is_check)
+        if exceptions and exceptions <= self._stored.check("user code").facts.after_requests_broken_by_faults:
+            return f"the script raised {some(exceptions, 'exception')}, each after a request that a fault broke"
+        return "" if evidence.raised or self._contents.info.load.user_errors else "the script raised no exception"
+
+    def _generator(self) -> str:
+        load, latency = self._contents.info.load, self._contents.with_warm_up or self._contents.latency
+        kinds = {found.kind for found in self._answers[TEST].findings if found.effect != VALID}
+        if latency.evidence.refused or latency.evidence.idle or load.lost_workers or kinds & _INCOMPLETE:
+            return ""  # a finding says what it lacked
+        has_sent_all = not (load.all_dropped or kinds & {GENERATOR_TROUBLE, MISSED_ARRIVALS, USER_LIMIT})
+        return keeping_up_text(load, latency, has_sent_all=has_sent_all)
+
+    def _unchecked_names(self) -> str:
+        fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]
+        requests = [request for check in self._stored.checks for request in check.facts.unsent_requests]
+        kinds = {"request": requests, "field": fields}
+        listed = [f"the {kind}{'s' if names[1:] else ''} {name_some(names)}" for kind, names in kinds.items() if names]
+        return f"no check covered {' and '.join(listed)}" if listed else ""
 
     def _is_too_short(self) -> bool:
         phases = self._contents.info.phases

@@ -18,7 +18,8 @@ _BY_TIMING = {
     "clients": r" \(besides .*?\)|, # had an unknown outcome|, # \w+ left waiting[^,;]*|; .*",
     "lost": r", (all )?acknowledged .*",
     "recovery": r"(?<=within #).*|(?<=there was no fault).*",
-    "test": r"(?<=# user)s| \(# failed\)|, # tasks? cut off|; # things? \w+ not checked.*",
+    "test": r"(?<=# user)s| \(# failed\)|; # tasks? \w+ still running at the end|; the load generator [^;]*"
+    r"|; # requests? pending at that time [^;]*",
 }
 #: Pairs of beginnings. On a busy machine, a run that passed can print the second in place of the first.
 _WHEN_BUSY = (("next ", "next for reliable response times"), ("verdict VALID ", "verdict VALID but "))

@@ -9,14 +9,14 @@ from tests.support.console import LABELS
 SHOWN = """...
 verdict INVALID   seats: 138 of 846 acknowledged writes were lost when app was killed
 recovery  every request worked again within 2.31 s
-test      sound; 10 users ran 891 tasks (2 failed), 1 task cut off
+test      10 users ran 891 tasks (2 failed); 1 task was still running at the end; the load generator kept up
 next      sync each write
 """
 PRINTED = """running seats.toml
 verdict INVALID   seats: 17 of 1 204 acknowledged writes were lost when app was killed
 recovery  every request worked
           again within 900 ms; 9 of 10 users were affected
-test      sound; 10 users ran 1 311 tasks
+test      10 users ran 1 311 tasks; the load generator kept up in all but 1 second
 next      sync each write
 """
 
@@ -31,8 +31,8 @@ def test_figures_and_line_breaks_may_differ() -> None:
         ("INVALID", "VALID", "verdict"),
         ("lost", "duplicated", "verdict"),
         ("every request", "the requests", "recovery"),
-        ("sound", "not sound", "test"),
-        ("tasks", "tasks, 3 users gave up", "test"),
+        ("10 users ran", "inconclusive (see above); 10 users ran", "test"),
+        ("tasks", "tasks; 3 users gave up", "test"),
         ("sync each write", "nothing to fix", "next"),
     ],
 )

@@ -1,4 +1,4 @@
-"""The default end of a run: eight lines with the answers, and at most 15 after the table."""
+"""The default end of a run: its remarks, and the lines with the answers."""
 
 import re
 from collections.abc import Callable
@@ -22,14 +22,14 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import check_path
 from swarmproof.report.summary import summary_of
-from swarmproof.report.text.closing import WIDTH
+from swarmproof.report.text.closing import WIDTH, summary_lines
 from swarmproof.report.text.console import answer_lines, detail_lines, report_lines
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.suggestions import suggestion
 from swarmproof.running.api.execution import result
 from tests.judge.outages.test_reconnects import CALL, Session
-from tests.support.console import answers_in
+from tests.support.console import LABELS, answers_in
 
 pytestmark = pytest.mark.usefixtures("without_details")
 
@@ -135,20 +135,52 @@ def test_stored_runs_end_with_the_answers(valid, broken_replies, without_effect,
 @pytest.mark.parametrize(
     "text", ["short", "word " * 45, "a clause (with; brackets); " * 50, "x" * 5000, "a\nb\n" * 30], ids=len
 )
-def test_what_does_not_fit_is_counted_and_is_in_the_details(tmp_path, monkeypatch, text):
+def test_a_long_result_names_each_problem_and_the_details_have_the_rest(tmp_path, monkeypatch, text):
     checks = [Check(f"check {n}", "invalid", f"fault {n}: {text}.", not_checked=(f"part {n}.",)) for n in range(30)]
     contents = killed(tmp_path, *checks)
     contents.faults *= 40
     contents.problems = [f"{text} {n}" for n in range(9)]
     contents.facts = {"load": {"errors": [{"operation": "/", "error": text + "!" * n, "count": 1} for n in range(30)]}}
     short = printed(contents)
-    assert answers_in(short)["test"].endswith("31 things were not checked (--details)")
-    assert re.search(r"^omitted +.*\d\d problems.* \(--details\)$", short, re.MULTILINE)
+    assert all(f"fault {n}: " in short for n in range(30))
+    assert len(answers_in(short)["next"].splitlines()) == len(summary_of(contents).next_steps) > 1
     assert max(map(len, short.splitlines())) <= WIDTH
     assert answers_in(short)["verdict"].endswith(".")
     monkeypatch.setenv(DETAILS_VARIABLE, "1")
     full = printed(contents)
     assert all(f"fault {n}: " in full and f"part {n}." in full for n in range(30))
+
+
+def test_a_long_line_keeps_each_clause(tmp_path):
+    clauses = [f"clause {n} quotes {'x' * 40 * n} until its end {n}." for n in range(20)]
+    text = "; ".join(clauses)
+    summary = summary_of(killed(tmp_path)).reworded(lambda _: text)
+    answers = answers_in("\n".join(line for _, line in summary_lines(summary, "report.html")))
+    for label in LABELS[:-1]:
+        assert all(f"clause {n} " in answers[label] and f" end {n}." in answers[label] for n in range(20))
+
+
+@pytest.mark.parametrize(("verdict", "is_named"), [("valid", True), ("invalid", False)])
+def test_a_pass_names_what_it_does_not_cover(tmp_path, verdict, is_named):
+    contents = killed(tmp_path, Check("plugin", verdict, "so it is", not_checked=("the order", "duplicates")))
+    assert (("unchecked", "the order; duplicates") in summary_of(contents).remarks) == is_named
+
+
+@pytest.mark.parametrize(
+    ("load", "has_kept_up"),
+    [
+        ({}, True),
+        ({"hub_lag_p99_s": None}, False),
+        ({"hub_lag_p99_s": 0.9}, False),
+        ({"lagged_seconds": list(range(100, 110))}, False),
+        ({"generator_throttled_share": 0.2}, False),
+        ({"rate": "10", "dropped": 5}, False),
+        ({"lost_workers": ["a"]}, False),
+    ],
+)
+def test_the_generator_is_said_to_have_kept_up_only_if_that_was_measured(tmp_path, load, has_kept_up):
+    contents = killed(tmp_path, facts={"load": {"hub_lag_p99_s": 0.002, "generator_cpu_share": 0.1} | load})
+    assert ("the load generator kept up" in answers_in(printed(contents))["test"]) == has_kept_up
 
 
 def places_in(value):

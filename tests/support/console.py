@@ -6,13 +6,13 @@ LABELS = ["verdict", "clients", "lost", "recovery", "limits", "test", "next", "r
 
 
 def answers_in(output: str) -> dict[str, str]:
-    """Return the last eight lines by their labels. Asserts that at most 15 lines follow the tables of percentiles."""
-    end = re.split(r"^(?:operation +count|user class +count|stage +asked) .*\n(?:.+\n)+", output, flags=re.MULTILINE)[
-        -1
-    ]
-    assert len(end.splitlines()) <= 15, end
-    answers = dict(line.split(maxsplit=1) for line in re.sub(r"\n +", " ", end).splitlines()[-8:])
-    assert list(answers) == LABELS, end
+    """Return the lines from the verdict on by their labels, without `waiting`. Each next step is a line of `next`."""
+    end = output[output.rfind("\nverdict ") + 1 :]
+    answers: dict[str, str] = {}
+    for label, text in (line.split(maxsplit=1) for line in re.sub(r"\n +", " ", end).splitlines()):
+        answers[label] = f"{answers[label]}\n{text}" if label in answers else text
+    answers.pop("waiting", None)
+    assert list(answers) == LABELS, output
     return answers
 
 

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from swarmproof.judge.checks.generator import long_stalls, was_held_up
+from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
+from swarmproof.judge.checks.load.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import TASKS
@@ -13,6 +14,38 @@ from swarmproof.report.numbers import count, in_words, some
 
 #: How many of the seconds in which the generator was overloaded are listed.
 _SECONDS_NAMED = 5
+#: A generator that was late in a smaller share of the seconds, as at the start, has kept up.
+_OFTEN = 0.1
+
+
+def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool) -> str:
+    """Say for the line `test` whether the generator was on time; "" if that was not measured.
+
+    Arrivals are also missed when every user waits for the server. Without `has_sent_all`, it therefore gives figures.
+    """
+    share = load.generator_cpu_share
+    used = "" if share is None else f"{share:.0%} of a core"
+    if was_often_late(load, latency):
+        return busy_seconds_text(load)
+    if was_bottleneck(load) or (load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
+        return "the load generator did not keep up"
+    if stalls := stalls_text(load, latency):
+        return stalls
+    if load.hub_lag_p99_s is None:
+        return ""
+    is_busy = (share or 0.0) > UTILIZATION
+    if not has_sent_all:
+        return used and f"the load generator {f'used {used}' if is_busy else f'was not overloaded ({used})'}"
+    late_s = len(load.measured_lagged_seconds)
+    text = "the load generator kept up" + (f" in all but {some(late_s, 'second')}" if late_s else "")
+    return f"{text}, but used {used}" if is_busy else text
+
+
+def was_often_late(load: LoadInfo, latency: LatencyStore) -> bool:
+    """Whether the generator was, apart from the brief stalls that `stalls_text` names."""
+    span, stalls = latency.measured().span(), latency.evidence.stalls
+    lagged = [at_s for at_s in load.measured_lagged_seconds if was_bottleneck(load) or not stalls.long(at_s, at_s + 1)]
+    return len(lagged) > max(1, _OFTEN * (span.end_s - span.begin_s))
 
 
 def generator_lines(load: dict[str, Any]) -> list[str]:
@@ -50,7 +83,7 @@ def _own_delay(load: LoadInfo) -> str:
         parts.append(f"read 99 % of the replies within {in_words(load.unread_p99_s)}{_worst(load.unread_max_s)}")
     if load.generator_cpu_share is not None:
         parts.append(f"used {load.generator_cpu_share:.0%} of a core")
-    return f"the generator {', '.join(parts)}" if parts else ""
+    return f"the load generator {', '.join(parts)}" if parts else ""
 
 
 def _worst(max_s: float | None) -> str:
@@ -71,21 +104,23 @@ def busy_seconds_text(load: LoadInfo) -> str:
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
     whose = "that second" if len(lagged) == 1 else "those seconds"
     state = "held up" if was_held_up(load) else "overloaded"
-    return f"the generator was {state} for {some(length_s, 'second')}{which}: latencies in {whose} are unreliable"
+    text = f"the load generator was {state} for {some(length_s, 'second')}{which}"
+    return f"{text}, and the response times of {whose} include its delay"
 
 
 def stalls_text(load: LoadInfo, latency: LatencyStore) -> str:
-    """Say when the generator stalled for long, and what that may have changed; "" if it did not."""
+    """Say when the generator stalled for long, and how many requests failed meanwhile; "" if it did not."""
     if not (stalls := long_stalls(latency)):
         return ""
     begin_s = latency.span().begin_s
     times = [f"{max(stall.begin_s - begin_s, 0):.0f} s" for stall in stalls[:_SECONDS_NAMED]]
     when = ", ".join([*dict.fromkeys(times), *["..."] * (len(stalls) > _SECONDS_NAMED)])
-    text = f"the generator stalled for {sum(stall.length_s for stall in stalls):.1f} s{' in all' * (len(stalls) > 1)}"
+    total_s = sum(stall.length_s for stall in stalls)
+    text = f"the load generator stalled for {total_s:.1f} s{' in all' * (len(stalls) > 1)}"
     where = f", blocked in {load.stalls.blocking_call}" if load.stalls and load.stalls.blocking_call else ""
-    text += f" (at {when}){where}: response times include that"
+    text += f" (at {when}){where}, and the response times include that"
     if timeouts := possible_timeouts(latency).total():
-        text += f", and {some(timeouts, 'request')} may have timed out because of it"
+        text += f"; {some(timeouts, 'request')} pending at that time did not succeed"
     return text
 
 
@@ -101,7 +136,7 @@ def arrivals_text(load: dict[str, Any]) -> str:
     parts += [f"{count(empty)} reported no request"] if (empty := info.tasks_without_request) else []
     text = f"arrivals at {info.rate} {info.rate_counts} per second: {', '.join(parts) or 'no counts were recorded'}"
     if dropped:
-        text += " (no user was free in time; outside outages, add users (-u) or workers, or lower the rate)"
+        text += " (no user was free in time)"
     if info.rate_counts == TASKS:
         text += "; all other rates count requests"
     if info.unscheduled_classes:

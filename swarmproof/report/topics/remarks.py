@@ -5,12 +5,13 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Finding
-from swarmproof.judge.checks.generator import was_bottleneck
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
+from swarmproof.judge.verdict import NO_WRITE_CHECKED
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.service.hop_counts import HopEnd
 from swarmproof.report.contents import Contents
@@ -24,11 +25,10 @@ from swarmproof.report.topics.failures import (
     replies_before_exceptions,
     with_replies,
 )
-from swarmproof.report.topics.generator import busy_seconds_text, stalls_text
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
-#: A generator that was overloaded in a smaller share of the seconds, as at the start, is left to the details.
-_OFTEN: Final = 0.1
+#: A test of many resources has several for each.
+_UNCHECKED_NAMED: Final = 5
 
 
 class Remark(NamedTuple):
@@ -57,20 +57,14 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
         "note": list(_notes(contents, result)),
+        "unchecked": [_unchecked(result)] if result.exit_code == EXIT_VALID else [],
     }
     ranked = [
-        (place > 0 or label in ("cause", "note"), Remark(label, text))
+        (place > 0 or label in ("cause", "note", "unchecked"), Remark(label, text))
         for label, found in texts.items()
         for place, text in enumerate(dict.fromkeys(filter(None, found)))
     ]
     return [remark for _, remark in sorted(ranked, key=lambda pair: pair[0])]
-
-
-def was_often_overloaded(contents: Contents) -> bool:
-    """Whether the generator was, apart from the brief stalls that a note names."""
-    span, load, stalls = contents.latency.span(), contents.info.load, contents.latency.evidence.stalls
-    lagged = [at_s for at_s in load.measured_lagged_seconds if was_bottleneck(load) or not stalls.long(at_s, at_s + 1)]
-    return len(lagged) > max(1, _OFTEN * (span.end_s - span.begin_s))
 
 
 def _by_kind(findings: Sequence[Finding]) -> list[str]:
@@ -167,7 +161,10 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
     if names := classes_with_long_think_time(contents):
         yield f"no user of {name_some(names)} began a second task, because the think time outlasted the run"
     yield from contents.warnings
-    if was_often_overloaded(contents):
-        yield busy_seconds_text(contents.info.load)
-    else:
-        yield stalls_text(contents.info.load, contents.with_warm_up or contents.latency)
+
+
+def _unchecked(result: Result) -> str:
+    """What a pass does not cover. The line `lost` says so if no write was read back."""
+    phrases = [phrase for phrase in result.not_checked if not phrase.endswith(NO_WRITE_CHECKED)]
+    more = and_more(len(phrases) - _UNCHECKED_NAMED, before="; ", after=" (--details)")
+    return "; ".join(phrases[:_UNCHECKED_NAMED]) + more

@@ -23,10 +23,10 @@ from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
+from swarmproof.report.topics.generator import was_often_late
 from swarmproof.report.topics.ledgers import backlogs_of
 from swarmproof.report.topics.load_account import classes_with_long_think_time, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
-from swarmproof.report.topics.remarks import was_often_overloaded
 
 #: A suggested limit leaves room for the differences between runs.
 _MARGIN: Final = 1.5
@@ -43,7 +43,7 @@ def suggestion(contents: Contents, decision: Decision) -> str:
     sizing = size_load(info.load, latency, has_faults=bool(contents.faults))
     # Users without think time are meant to keep the generator at its limit.
     lacks_processes = info.load.generator_advice and sizing.processes and math.isfinite(sizing.cores)
-    if was_often_overloaded(contents) or lacks_processes:
+    if was_often_late(info.load, latency) or lacks_processes:
         return f"for reliable response times, {remedy_for_lag(info, sizing)}"
     steps = [_for_failures(contents), *_unasked(contents, decision)]
     if names := often_cut_tasks(contents):

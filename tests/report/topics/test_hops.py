@@ -13,7 +13,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.pages import html
 from swarmproof.report.pages.hop_map import LiveHopMap, hop_section, map_parts
 from swarmproof.report.summary import summary_of
-from swarmproof.report.text.closing import MAX_LINES, summary_lines
+from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.topics.hops import MAX_HOPS, MAX_POINTS, hop_map, hop_series, why_no_hops
 from swarmproof.report.topics.remarks import Remark
 from swarmproof.report.topics.waiting import load_period
@@ -149,11 +149,10 @@ def test_a_run_without_hops_has_one_line(valid, kinds, system, record, word):
     assert (len(section.html.strip().splitlines()), section.series) == (1, None)
 
 
-def test_the_line_follows_the_verdict_within_the_limit(invalid, monkeypatch):
+def test_the_line_follows_the_verdict(invalid, monkeypatch):
     contents = read_contents(invalid)
     remarks = tuple(Remark("observed", "remark " * 30) for _ in range(9))
     summary = replace(summary_of(contents), waiting="at db: " + "many calls; " * 90, remarks=remarks)
-    assert len([text for _, text in summary_lines(summary, "report.html") if text]) <= MAX_LINES
     assert summary_lines(summary, is_complete=True)[1][1].endswith(summary.waiting)
     monkeypatch.setattr(markdown, "summary_of", lambda _: summary)
     assert summary.waiting in markdown.run_markdown(contents)

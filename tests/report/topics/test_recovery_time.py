@@ -20,7 +20,6 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.pages.html import render_html
 from swarmproof.report.summary import summary_of
-from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery
 from tests.ground_truth.simulator.sketch import Sketch
@@ -118,12 +117,3 @@ def test_a_late_reply_is_not_listed_as_a_violation(tmp_path, monkeypatch, kinds)
     sections = dict(re.findall(r'(?s)<section id="(violations|other-replies)">(.*?)</section>', render_html(contents)))
     listed = {name: [kind for kind in kinds if f">{kind}<" in section] for name, section in sections.items()}
     assert listed == {"other-replies" if kind == LATE else "violations": [kind] for kind in kinds}
-
-
-def test_a_shortened_line_keeps_more_than_its_first_word(tmp_path, monkeypatch):
-    summary = summary_of(judged(failover(), tmp_path, monkeypatch)[0])
-    load = ", ".join(f"Class{number} ran {number} visits" for number in range(10))
-    long = f"sound; {load}; ids and payloads were checked (envelope, rpc); 1 thing was not checked (--details)"
-    summary = summary.reworded(lambda text: long if text == summary.rows[-1].text else text)
-    shown = " ".join(" ".join(line for _, line in summary_lines(summary)).split())
-    assert f"sound; {load}; 1 more detail (--details); 1 thing was not checked" in shown

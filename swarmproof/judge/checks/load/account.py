@@ -280,7 +280,7 @@ def peak_users(classes: Iterable[ClassLoad]) -> int:
 def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
     if visits := sum(user_class.recorded.visits for user_class in classes):
         early = sum(user_class.recorded.visit_ends.total() for user_class in classes)
-        counts = {"failed": sum(row.recorded.failed_visits.total() for row in classes), "ended early": early}
+        counts = {"failed": sum(row.recorded.failed_visits.total() for row in classes), "stopped partway": early}
         details = ", ".join(f"{grouped(count)} {text}" for text, count in counts.items() if count)
         yield plural(visits, "visit") + (f" ({details})" if details else "")
     looping = [row for row in classes if not row.recorded.visits]
@@ -297,25 +297,24 @@ def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
 
 
 def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
-    """Sum up the account, as in `5 of 20 users ran 412 tasks (3 failed) on 2 workers, 15 users gave up`."""
+    """Sum up the account, as in `5 of 20 users ran 412 tasks (3 failed) on 2 workers; 15 users gave up`."""
     if not (active := [user_class for user_class in classes if user_class.recorded.started]):
         return ""
     users = peak_users(row for row in classes if not row.has_load)
     users = min(users, load.target_users or users)  # while users move between workers, some are counted twice
     users += sum(row.asked for row in classes if row.has_load)
     working = sum(min(row.asked, row.active) for row in classes)
-    text = f"{grouped(working)} of " * (working < users) + plural(users, "user")
+    has_visits = any(user_class.recorded.visits for user_class in active)  # each visit has a new user
+    text = f"{grouped(working)} of " * (working < users and not has_visits) + plural(users, "user")
     if classes[1:]:
         text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
     if starting := sum(user_class.recorded.in_on_start for user_class in active if not user_class.is_holding):
         text += f" ({grouped(starting)} still in on_start at the end)"
-    text += (
-        f" ran {work}"
-        if (work := " and ".join(_describe_work(active)))
-        else " got to work"
-        if working < users
-        else " started"
-    )
+    work = " and ".join(_describe_work(active))
+    if has_visits:
+        text = f"{work} ran, with up to {text} at a time"
+    else:
+        text += f" ran {work}" if work else " got to work" if working < users else " started"
     if workers:
         recorded = sum(worker.held is not None for worker in workers)
         text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
@@ -340,7 +339,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
         parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
     if silent := [row.name for row in active if row.silent_tasks and not (row.works_in_tasks or row.is_holding)]:
         parts.append(f"the tasks of {name_some(silent)} reported no request")
-    return ", ".join(parts)
+    return "; ".join(parts)
 
 
 def _describe_schedules(load: LoadInfo) -> Iterator[str]:
@@ -350,10 +349,10 @@ def _describe_schedules(load: LoadInfo) -> Iterator[str]:
         text = f"{'' if constant_rate(group) else 'up to '}{peak_rate(group):g} {group.rate_counts}/s"
         rates.append(f"{text} of {name_some(group.classes)}" if load.profile.groups[1:] else text)
     if rates:
-        yield f"asked for {name_some(rates)}"
+        yield f"the planned rate was {name_some(rates)}"
     started = (group for group in load.profile.groups if group.after and not group.is_waiting)
-    if starts := [f"{group.name} at {group.start_s:.1f} s" for group in started]:
-        yield f"started {name_some(starts)}"
+    if starts := [f"{group.name} started at {group.start_s:.1f} s" for group in started]:
+        yield name_some(starts)
     if counted := [group for group in load.profile.groups if group.iterations and load.outcomes]:
         finished = sum(load.outcomes.get(group.name, GroupOutcome()).finished for group in counted)
         yield f"{grouped(finished)} of {plural(sum(group.iterations for group in counted), 'iteration')} done"
@@ -367,4 +366,4 @@ def _describe_cut_tasks(classes: Sequence[ClassLoad], load: LoadInfo) -> Iterato
     recorded = sum(row.task_ends.cut_off for row in classes if not (row.has_load or row.is_holding))
     common = max(scheduled.pop(COMMON, 0), recorded)
     if cut := common + sum(scheduled.values()):
-        yield f"{plural(cut, 'task')} cut off"
+        yield f"{plural(cut, 'task')} {'was' if cut == 1 else 'were'} still running at the end"

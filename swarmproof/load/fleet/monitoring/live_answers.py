@@ -65,4 +65,4 @@ def _limits(now: Standing) -> str:
     limits = [(says, because) for name, says, because in now.checks if name == "threshold"]
     if missed := [because for says, because in limits if says == MISSED]:
         return f"{len(missed)} of {len(limits)} missed so far: {missed[0]}"
-    return f"{some(len(limits), 'limit')} set, none missed so far" if limits else "none set"
+    return f"{some(len(limits), 'limit')} set, none missed so far" if limits else "none were set"
