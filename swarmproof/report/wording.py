@@ -81,8 +81,9 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     chosen = node(fault.chosen) or fault.target or "target"
     led_by = node(Leadership.from_json(fault.before).leader)
     leader = fault.target == "leader" or (bool(fault.chosen) and led_by == chosen)
-    who = f"leader {chosen}" if leader and chosen != "leader" else chosen
-    if "from=" in fault.how and fault.kind != "command" and not fault.deploy and fault.target != chosen:
+    is_named_by_node = chosen in fault.victims  # the only node of a cluster is not, and leads nobody
+    who = f"leader {chosen}" if leader and chosen != "leader" and is_named_by_node else fault.victims or chosen
+    if "from=" in fault.how and fault.kind != "command" and not fault.deploy and fault.target not in (chosen, who):
         who = f"{fault.target} ({chosen})"
     known = _HAPPENED.get(fault.kind)
     if known is None or not fault.took_effect or ("{how}" in known and not fault.how):

@@ -34,7 +34,7 @@ def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) ->
         faults = (tmp_path / name / "runs" / "latest" / "faults.jsonl").read_text()
         assert "reported no commit" not in faults, "a lone Redis does not count them"
         lost = (
-            "n1 had not synced them to its disk when the power failed. `appendonly yes, appendfsync always` prevents it"
+            "had not synced them to its disk when the power failed. `appendonly yes, appendfsync always` prevents it"
         )
         assert (lost in runs[name].stdout) == (verdict == "invalid")
 

@@ -61,7 +61,7 @@ def explain_losses(case: Case, losses: list[Loss]) -> dict[str, str] | None:
         return None
     told = known[:_REASONS_TOLD]
     words = _words(case)
-    sentences = [_sentence(loss, words) for loss in told]
+    sentences = [_sentence(loss, words, case.info) for loss in told]
     findings = _PREVENTED_AS.get(told[0].why, ())
     if told[0].why == NOT_SYNCED:
         if any(target.kind == "command" for target in case.info.targets):
@@ -165,17 +165,18 @@ def _failover(case: Case) -> str:
         return ""
     old, new = min(changes, key=lambda change: change[1].at_ns)
     faults = sorted((one for one in case.faults if one.took_effect and one.requested_ns <= new.at_ns), key=moment_of)
-    after = f", after {faults[-1].kind} {faults[-1].chosen}" if faults else ""
+    after = f", after {faults[-1].kind} {faults[-1].victims}" if faults else ""
     how_many = "was a failover:" if len(changes) == 1 else f"were {len(changes)} failovers: first"
     return f"There {how_many} {new.leader} replaced {old.leader} at {case.seconds(new.at_ns):.1f} s{after}."
 
 
-def _sentence(loss: Loss, words: Mapping[str, str]) -> str:
+def _sentence(loss: Loss, words: Mapping[str, str], info: RunInfo) -> str:
     one = loss.count == 1
     number = _numbers(loss.operations, words)
     gone = f"{number} {'is' if one else 'are'} gone"
     they, them = ("it was", "it") if one else ("they were", "them")
     node, after = loss.acknowledged_by, loss.leader_after
+    node = node if after else info.node_label(node)  # the nodes of a failover are plainly those of one cluster
     if loss.why == DIVERGED:
         return f"{number} {'is' if one else 'are'} missing on {loss.missing_on}, and not on every node."
     if loss.why == NOT_SYNCED and after:

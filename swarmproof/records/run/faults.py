@@ -1,13 +1,15 @@
 """What was done to the system under test, and what was seen to come of it: ``faults.jsonl``."""
 
 import json
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
-from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory
+from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.appending import append_text
 from swarmproof.records.storage.json_record import JsonRecord
 from swarmproof.records.storage.salvage import parsed_lines
@@ -105,6 +107,13 @@ class FaultRecord:
     only_slows: bool = False
     #: It is a spike in the load's schedule, and was not injected.
     is_scheduled_load: bool = False
+    #: `RunInfo.node_label` of the chosen nodes. It is not stored, but added by `read_faults`. Read it as `victims`.
+    label: str = field(default="", compare=False)
+
+    @property
+    def victims(self) -> str:
+        """What it hit, in the plan's names, for use in a sentence."""
+        return self.label or self.chosen or self.target
 
     @property
     def ends_nodes(self) -> bool:
@@ -153,7 +162,7 @@ class FaultPeriod(NamedTuple):
 
     @classmethod
     def of(cls, fault: FaultRecord) -> "FaultPeriod":
-        title = f"{fault.kind} {fault.chosen or fault.target}"
+        title = f"{fault.kind} {fault.victims}"
         return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
 
     @property
@@ -193,6 +202,7 @@ def append_fault(run: RunDirectory, record: FaultRecord) -> None:
     values = {
         key: value for key, value in asdict(record).items() if key not in ("deploy", "is_scheduled_load") or value
     }
+    del values["label"]
     append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(values)) + "\n")
 
 
@@ -204,7 +214,16 @@ def read_faults(run: RunDirectory) -> list[FaultRecord]:
 def read_faults_and_spikes(run: RunDirectory) -> list[FaultRecord]:
     """As `read_faults`, with the scheduled spikes that were stored when the run was judged."""
     latest = {record.id: record for record in parsed_lines(run, run.file(FAULTS_JSONL), _record_in)}
+    _add_labels(run, [record for record in latest.values() if record.chosen])
     return sorted(latest.values(), key=lambda record: (record.requested_ns, record.id))
+
+
+def _add_labels(run: RunDirectory, records: list[FaultRecord]) -> None:
+    if records:
+        with suppress(OSError, RunDirectoryError):  # those who need run.json report its damage
+            info = read_run_info(run)
+            for record in records:
+                record.label = info.node_label(*record.members)
 
 
 def _record_in(line: str) -> FaultRecord | None:
@@ -222,7 +241,7 @@ def _record_in(line: str) -> FaultRecord | None:
     lists = (record.not_recovered, record.chosen_names, record.toxic_names)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))
     fit = (
-        all(isinstance(text, str) for text in (*texts, record.seen_first, record.seen_later))
+        all(isinstance(text, str) for text in (*texts, record.seen_first, record.seen_later, record.label))
         and all(isinstance(time, int) for time in times if time is not None)
         and all(isinstance(names, list) and all(isinstance(name, str) for name in names) for names in lists)
         and all(isinstance(flag, bool) for flag in (*flags, record.is_scheduled_load))

@@ -353,6 +353,24 @@ class RunInfo(JsonRecord):
     #: The damaged files of the exported run, each with what is wrong.
     damaged_files: Mapping[str, str] = EMPTY
 
+    def node_label(self, *nodes: str) -> str:
+        """Return how every output names these nodes: `postgres` for the only one of a cluster, else as `etcd n1, n2`.
+
+        Only a cluster's nodes have names that the plan lacks. Those such as `db-n2` show their cluster already.
+        """
+        labels, named = [], set[str]()
+        for node in nodes:
+            homes = (target for target in self.targets if any(member.name == node for member in target.members))
+            cluster = next((target for target in homes if target.cluster), None)
+            if cluster is None:
+                labels.append(node)
+            elif len(cluster.members) == 1:
+                labels.append(cluster.name)
+            else:
+                labels.append(node if cluster.name in named or cluster.name in node else f"{cluster.name} {node}")
+                named.add(cluster.name)
+        return ", ".join(labels)
+
     @property
     def stored_plan(self) -> StoredPlan:
         """The plan's contents; empty if the run has none."""

@@ -71,7 +71,9 @@ def render_html(contents: Contents) -> str:
     data = run_timeline(contents) | {"curves": percentile_curves(contents)}
     summary, verdict = summary_of(contents), contents.stored
     if any(usage.points for usage in contents.services.values()):
-        data["services"] = service_series(contents.services)
+        data["services"] = service_series(
+            {contents.info.node_label(name): usage for name, usage in contents.services.items()}
+        )
     if metrics := metric_series(contents.latency.metrics, zero_of(contents)):
         data["metrics"] = metrics
     if has_faults := contents.changes.has_faults:

@@ -149,7 +149,7 @@ def _fault_row(fault: FaultRecord, outage: dict[str, str], at_s: float, recovery
     }
     if fault.took_effect and fault.healed_ns is None:
         figures["healed_s"] = Cell("not yet")
-    texts = (fault.kind, fault.chosen or fault.target, observed(fault))
+    texts = (fault.kind, fault.victims, observed(fault))
     return [Cell(f"{at_s:.1f}\u00a0s", at_s), *map(Cell, texts), *(figures[name] for name in _FAULT_FIGURES)]
 
 

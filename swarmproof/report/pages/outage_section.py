@@ -88,9 +88,9 @@ def _outages(contents: Contents) -> dict[str, object]:
 
 def _fault_name(contents: Contents, row: dict[str, str]) -> str:
     """Name the fault of a row, with the same time as in the list of faults."""
-    at_s = next((contents.fault_at_s(fault) for fault in contents.faults if str(fault.id) == row.get("id")), None)
-    if at_s is None:
-        at_s = _number(row.get("elapsed_s", ""))
+    if fault := next((fault for fault in contents.faults if str(fault.id) == row.get("id")), None):
+        return f"{fault.kind} {fault.victims} at {contents.fault_at_s(fault):.1f} s"
+    at_s = _number(row.get("elapsed_s", ""))
     return f"{row.get('kind', '?')} {row.get('chosen', '')}" + (f" at {at_s:.1f} s" if at_s is not None else "")
 
 

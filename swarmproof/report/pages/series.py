@@ -238,7 +238,8 @@ def leader_ribbon(contents: Contents) -> list[dict[str, Any]]:
     end_s = seconds[-1] + 1 - zero_of(contents)
     first_s = min(0.0, seconds[0] - zero_of(contents))
     stretches: list[dict[str, Any]] = []
-    for cluster in dict.fromkeys(change.cluster for change in changes):
+    lone = {target.name for target in contents.info.targets if len(target.members) == 1}  # their node leads nobody
+    for cluster in dict.fromkeys(change.cluster for change in changes if change.cluster not in lone):
         of_cluster = [change for change in changes if change.cluster == cluster]
         for change, following in zip(of_cluster, [*of_cluster[1:], None], strict=True):
             begin = max(contents.elapsed_s(change.at_ns), first_s)
@@ -294,7 +295,7 @@ def fault_bands(contents: Contents) -> list[dict[str, Any]]:
                 "outages": outage_bands(
                     fault, rows.get(str(fault.id), {}), contents.elapsed_s(fault.requested_ns), end_s
                 ),
-                "text": f"{fault.kind} {fault.chosen or fault.target}",
+                "text": f"{fault.kind} {fault.victims}",
                 "kind": fault.kind,
                 "took_effect": fault.took_effect,
             }

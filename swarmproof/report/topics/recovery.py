@@ -197,7 +197,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
     victims = {name for fault in faults for name in fault.members or [fault.target]}
     is_simple = len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy
     if is_simple:
-        story = f"{node(first.chosen) or first.target} was {_DONE[first.kind]} {_times(len(faults))}"
+        story = f"{first.victims} was {_DONE[first.kind]} {_times(len(faults))}"
     elif kinds == [SPIKE]:
         story = f"the load spiked {_times(len(faults))}"
     elif spikes := sum(fault.is_scheduled_load for fault in faults):

@@ -81,7 +81,6 @@ def services_section(contents: Contents) -> str:
             except ValueError as error:
                 note = str(error)
         room -= len(str(logs))
-        faults.append(
-            (f"{fault.kind} {fault.chosen or fault.target} at {contents.fault_at_s(fault):.1f} s", logs, note)
-        )
-    return render("services.html", rows=[_cells(*item) for item in contents.services.items()], faults=faults)
+        faults.append((f"{fault.kind} {fault.victims} at {contents.fault_at_s(fault):.1f} s", logs, note))
+    rows = [_cells(contents.info.node_label(name), usage) for name, usage in contents.services.items()]
+    return render("services.html", rows=rows, faults=faults)

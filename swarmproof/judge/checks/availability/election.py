@@ -22,7 +22,7 @@ def assess(case: Case) -> Assessment | None:
         return Assessment(NAME, [Finding.of(NAME, UNKNOWN, "the election was not fully observed")])
     finding = outcome(case.faults, within_s, has_writes=bool(case.workloads))
     if finding.effect != INVALID and faults_without_failover(case):
-        text = f"all users depended on the killed leader {case.faults[0].chosen}, so none tried its successor"
+        text = f"all users depended on the killed leader {case.faults[0].victims}, so none tried its successor"
         step = USE_ALL_NODES if case.workloads else f"{USE_ALL_NODES}; also {_RECORD_WRITES}"
         finding = Finding.of(NAME, UNKNOWN, text, step)
     return Assessment(NAME, [finding], examined=Examined(len(case.faults), "faults"))

@@ -174,7 +174,7 @@ def _is_timed_by_users_commits(case: Case, fault: FaultRecord) -> bool:
 
 def _title(case: Case, fault: FaultRecord) -> str:
     at_s = case.seconds(moment_of(fault))
-    return f"the fault at {at_s:.1f} s ({fault.kind} {fault.chosen or fault.target})"
+    return f"the fault at {at_s:.1f} s ({fault.kind} {fault.victims})"
 
 
 def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, Any]]:

@@ -264,7 +264,9 @@ def _deadlines_without_load(case: Case) -> Iterator[Observation]:
         else:
             continue
         step = outages_module.work_beyond_deadline(case, impact, "a class")
-        yield Observation(UNPROVEN_RECOVERY, "", f"{text} of {impact.fault.kind} {impact.fault.target}", next_step=step)
+        yield Observation(
+            UNPROVEN_RECOVERY, "", f"{text} of {impact.fault.kind} {impact.fault.victims}", next_step=step
+        )
 
 
 def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]:

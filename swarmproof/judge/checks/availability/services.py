@@ -68,12 +68,23 @@ def assess(case: Case) -> Assessment | None:
     found += [one for one in _leader_changes(case) if not accounting.explanation(one)]
     if not found:
         return None
+    found = [_with_label(case, one) for one in found]
     deciding = [
         one for one in found if kind_of_observation(one.kind).effect != NOTED and not accounting.explanation(one)
     ]
     evidence = {"ended_before_deadline": set(map(type, deciding)) == {_BeforeDeadline}}
     reason = "no service was down or unhealthy without an explanation"
     return Assessment(NAME, [Finding.of(NAME, VALID, reason)], evidence, observations=tuple(found))
+
+
+def _with_label(case: Case, observation: Observation) -> Observation:
+    """The supervisor begins its sentences with the node's name, which is also their subject."""
+    node, label = observation.subject, case.info.node_label(observation.subject)
+
+    def labelled(text: str) -> str:
+        return label + text.removeprefix(node) if text.startswith(f"{node} ") else text
+
+    return replace(observation, text=labelled(observation.text), details=labelled(observation.details))
 
 
 def _unreplaced_children(case: Case) -> Iterator[Observation]:
@@ -155,7 +166,10 @@ def _with_deadline(
         step = f"speed up its recovery, or set recovery_within_s = {math.ceil(_MARGIN * after_s)} in [evidence]"
     elif observation.kind == EXIT:
         step = f"see in the log of {observation.subject} why it exited"
-    return replace(observation, kind=kind, text=f"{observation.subject} {what}: {observation.text}", next_step=step)
+    seen = observation.text
+    if seen.startswith(f"{observation.subject} "):
+        seen = f"it{seen.removeprefix(observation.subject)}"
+    return replace(observation, kind=kind, text=f"{observation.subject} {what}: {seen}", next_step=step)
 
 
 def _recovered_ns(case: Case, accounting: Accounting, first: Observation, found: Sequence[Observation]) -> float:
