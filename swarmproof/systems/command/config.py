@@ -11,7 +11,7 @@ from swarmproof.systems.command.cluster import CommandCluster
 from swarmproof.systems.command.files import Template, check_use, read_templates
 from swarmproof.systems.command.node_lists import NODES, OTHERS, check_patterns, has_list, listed_ports, port_keys
 from swarmproof.systems.command.placeholders import instance_names, uses_own_port
-from swarmproof.systems.command.readiness import RUNNING, is_own_probe
+from swarmproof.systems.command.readiness import RUNNING, is_own_probe, parse_ready
 from swarmproof.systems.command.steps import STEP_WITHIN_S
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context, Target
@@ -19,6 +19,7 @@ from swarmproof.targets.command_lines import check_program, split_commands, spli
 from swarmproof.targets.own_cluster import ELECTED_WITHIN_S, LeaderKey
 from swarmproof.targets.references import keys_in
 from swarmproof.targets.rollouts import Version
+from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.stores.systems import DATA, HTTP, LEADER, NOT_HTTP, PEER_LINKS
 from swarmproof.targets.tables import DataTable, Duration, Environment, PathText, Port
 
@@ -72,6 +73,17 @@ class CommandTable(DataTable):
     def _needs_no_shell(cls, command: str | list[str]) -> str | list[str]:
         check_program(command.split() if isinstance(command, str) else command)
         return command
+
+    @field_validator("ready")
+    @classmethod
+    def _is_a_probe(cls, ready: str) -> str:
+        """One with placeholders can be parsed only when the targets have their addresses."""
+        if "{" not in ready:
+            try:
+                parse_ready(ready, 0)
+            except TargetError as error:
+                raise ValueError(str(error).replace(f"ready = {ready!r}", "it", 1)) from None  # the place names the key
+        return ready
 
     @model_validator(mode="after")
     def _cluster_keys_fit(self) -> Self:

@@ -28,6 +28,8 @@ def plan(targets: str, folder: Path | None = None, load: str = "") -> Plan:
     [
         ("port = 8000", "share port"),
         ('ready = "tcp:8000"', "same address"),
+        ('ready = "http"', "line 6.*not understood"),
+        ('ready = "log:("', "line 6.*not a regular expression"),
         ('data = "d"\ndisk = true', "share a simulated disk"),
         ('before = "init {data}"', "runs once"),
         ('before = "a && b"', "line 6.*shell"),
