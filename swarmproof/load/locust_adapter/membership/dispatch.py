@@ -129,6 +129,12 @@ def around_start(runner: Any, adjust: Callable[[int, Iterable[type]], int]) -> N
         start(adjust(user_count, user_classes or ()), spawn_rate, wait=wait, user_classes=user_classes)
 
     patches.replace(runner, "start", start_adjusted)
+    logging.getLogger("locust.runners").addFilter(_is_not_empty_job)
+
+
+def _is_not_empty_job(record: logging.LogRecord) -> bool:
+    """A master logs this before `test_start`, and so before `_EmptyRamp` knows that no class is left to Locust."""
+    return not str(record.msg).startswith("Sending spawn jobs of 0 users")
 
 
 @cache

@@ -160,7 +160,7 @@ class Proof:
         self._phase.hold_faults("")
         for reader in pending:
             if problem := self._problems.get(reader):
-                self._phase.say(f"ledger {reader.ledger.name}: the reader is not proved yet: {problem}")
+                self._phase.say(f"ledger {reader.ledger.name}: no write has been read back yet: {problem}")
         pause_s = 1.0
         while (pending or lists or self.meters) and self._measure_for(pause_s):
             lists = [reader for reader in lists if reader in pending or (reader.is_proved and self._sample(reader))]
