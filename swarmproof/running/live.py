@@ -109,7 +109,7 @@ class LiveProgress:
 
     def _text(self) -> str:
         parts = [self._elapsed(float(self._last.get("elapsed_s", 0.0)), width=5), *self._counts()]
-        if self._last.get("p99_us"):
+        if self._last.get("p99_us") and not self._last.get("has_only_intervals"):
             parts.append(f"p99 {duration(float(self._last['p99_us']))}")
         for cluster in (one for one in self._clusters if one.has_leader and one.members[1:]):
             found = cluster.leader()

@@ -23,6 +23,7 @@ from locust import User
 from locust.env import Environment
 from websocket import ABNF
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
 from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
@@ -31,7 +32,9 @@ from swarmproof.load.locust_adapter.task_starts import add_wait, note_request, n
 from swarmproof.load.locust_adapter.visits.leftovers import close_after_visit
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
 from swarmproof.load.recording.requests import Recording
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.protocols.calls.json_rpc import error_object_in
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, REFUSED_CERTIFICATE
 from swarmproof.records.tracking.call_log import unobserved
@@ -116,11 +119,14 @@ class RecordedWebSocket(websocket.WebSocket):
                 self._recording.interrupted(sent.name, sent.intended_ns, Call(), error, call_ns=sent.call_ns)
             raise
         if opcode in _MESSAGES:
+            is_push = not self._sent
             sent, size = self._oldest(begun_ns), len(frame.data)
             return_ns, reported = monotonic_ns(), error_object_in(frame.data)
             self._calls.answered(self, reported)
             if reported is None:
                 note_request_end(getcurrent(), return_ns)
+                if is_push:
+                    self._note_push(sent.name, return_ns)
                 self._recording.succeeded(*sent, return_ns, length=size, response=frame.data)
             else:
                 self._failed(sent, ServerError.of(reported))
@@ -135,6 +141,12 @@ class RecordedWebSocket(websocket.WebSocket):
             sent = self._sent.popleft()
             self._recording.cancelled(sent.name, sent.intended_ns, call_ns=sent.call_ns)
         super().close(*arguments, **library_options)
+
+    @bookkeeping
+    def _note_push(self, name: str, at_ns: int) -> None:
+        recorder.evidence.unasked[self._recording.operation(name)][at_ns // NS_PER_S] += 1
+        if Rehearsal.journal:
+            Rehearsal.journal.note_taken_push(is_reported_next=True)
 
     def _fail(self, error: Exception, begun_ns: int = 0) -> None:
         """A call of the library's raised."""

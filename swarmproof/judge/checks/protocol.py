@@ -62,6 +62,7 @@ def assess(case: Case) -> Assessment | None:
     if excused := latency.without_response.total():
         waited += f"; the script marked {plural(excused, 'request')} without a response as successful"
     omitted, pushes = unverified_events(latency), latency.count_in(Role.PUSH, OK)
+    pushes += sum(map(latency.unasked, latency.rows_in(Role.REQUEST)))
     # Each violation is of a reply that came, but for those that are of one that did not.
     came = checked + by_kind.total() - by_kind[MISSING]
     evidence: dict[str, Any] = {
@@ -150,6 +151,7 @@ def assess(case: Case) -> Assessment | None:
 def _unchecked_contents(latency: LatencyStore) -> str:
     """Return a line for `not_checked`, or "". That the tasks work is check enough for a login in `on_connect`."""
     names = sorted(name for name in latency.evidence.unchecked if latency.evidence.role_of(name) is Role.REQUEST)
+    names = [name for name in names if not latency.has_only_intervals(name)]
     return f"the contents of replies to {name_some(names)}: there was no expect= or check" if names else ""
 
 
@@ -178,7 +180,7 @@ def _outcomes(latency: LatencyStore) -> tuple[list[int], list[int]]:
     ours, others = np.zeros((2, 3), np.int64)
     for name in {*latency.rows_in(Role.REQUEST), *latency.rows_in(Role.SETUP)}:
         ok, failed, unknown, _ = latency.outcomes(name)
-        ok -= latency.without_response[name]
+        ok -= latency.without_response[name] + latency.unasked(name)
         if name in latency.evidence.heard:
             others += ok - latency.untimed(name), failed, unknown
         elif name not in latency.evidence.one_way:

@@ -11,6 +11,7 @@ from gevent.event import Event
 
 from swarmproof.load.calls.backlogs import Arrival, Backlog, UnreadPushes
 from swarmproof.load.recording.failures import RequestFailure, ServerError, SetupFailed, UserCodeRaised
+from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.timing.kernel_times import clocks
 from swarmproof.protocols.calls.messages import Push, StreamEnd
 from swarmproof.records.measurements.request_names import MAX_NAMES
@@ -82,6 +83,8 @@ class Pushes:
                 client.inbox.unread.discard(arrival)
                 push = arrival.push
                 if push.error is None and not isinstance(push, StreamEnd):
+                    if Rehearsal.journal:
+                        Rehearsal.journal.note_taken_push()
                     return push.payload
                 self._is_closed = isinstance(push, StreamEnd) and self._stream is not None
                 if self._is_closed and push.error is None:

@@ -53,6 +53,20 @@ _SYNCHRONIZATION: Final = ("threading", "queue", "gevent.thread", "gevent.lock",
 
 
 @dataclass
+class PushTimes:
+    """Tells whether pushes still come. The wait for the first one counts as an interval, as it does for a stream."""
+
+    latest_ns: int = field(default_factory=time.monotonic_ns)
+    _longest_ns: int | None = None
+
+    def add(self, now_ns: int) -> None:
+        self._longest_ns, self.latest_ns = max(self._longest_ns or 0, now_ns - self.latest_ns), now_ns
+
+    def is_flowing(self, now_ns: int) -> bool:
+        return self._longest_ns is not None and now_ns - self.latest_ns <= overdue_after_ns(self._longest_ns)
+
+
+@dataclass
 class OpenStep:
     """A step before redaction."""
 
@@ -83,14 +97,9 @@ class OpenStep:
     has_overslept: bool = False
     #: Whether it was stopped while events or pushes still arrived. The request of an open stream is not yet reported.
     was_receiving: bool = False
-    _pushed_ns: int = 0
-    _push_gap_ns: int = 0
-
-    def note_push(self, now_ns: int) -> None:
-        self._push_gap_ns, self._pushed_ns = max(self._push_gap_ns, now_ns - (self._pushed_ns or now_ns)), now_ns
-
-    def gets_pushes(self, now_ns: int) -> bool:
-        return self._pushed_ns > 0 and now_ns - self._pushed_ns <= overdue_after_ns(self._push_gap_ns)
+    #: The pushes that its user received, and those among them that the script waited for and took.
+    arrived: PushTimes = field(default_factory=PushTimes)
+    taken: PushTimes = field(default_factory=PushTimes)
 
     def add_origin(self, error: BaseException) -> None:
         self.statements = script_lines(reversed(script_frames(error)))
@@ -174,6 +183,7 @@ class Journal:
         self._actors: WeakKeyDictionary[Any, Actor] = WeakKeyDictionary()
         self._origins: WeakKeyDictionary[Any, OpenStep] = WeakKeyDictionary()
         self._last_failure: object = None
+        self._is_push_next = False
         self._last_violation: Violation | None = None
 
     @property
@@ -300,12 +310,12 @@ class Journal:
         """The listener of Locust's request event. Readers' clients call it too."""
         step, self._last_failure = self.current, exception
         is_http = attribute_of(response, "status_code") is not None
+        is_push, self._is_push_next = self._is_push_next or getcurrent() is get_hub(), False
         if step.is_muted or (is_observing() and (step is self._background or step.is_optional)):
             return  # the result of a reader in the background appears in its ledger's step
-        is_push = getcurrent() is get_hub()
         if is_push:
             self._actor.traffic.note_push()
-            step.note_push(time.monotonic_ns())
+            step.arrived.add(time.monotonic_ns())
         traffic = Traffic() if is_push else self._actor.traffic.take(is_connect=name == CONNECT)
         raw = RawExchange(request_type, name, response, exception, traffic.payload)
         place = _calling_place()
@@ -330,6 +340,11 @@ class Journal:
         self.has_failure |= bool(exception)
         self.has_activity |= not is_observing()
         self._credit_spawner()
+
+    def note_taken_push(self, *, is_reported_next: bool = False) -> None:
+        """The script has taken a push. A client that reads in the script's greenlet reports it only now."""
+        self.current.taken.add(time.monotonic_ns())
+        self._is_push_next = is_reported_next
 
     def _diversion(self, method: str, url: object, response: Any) -> str:
         """Return the unrelated page to which a user's request has led, unless that was the result of a login."""

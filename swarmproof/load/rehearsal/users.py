@@ -38,12 +38,15 @@ from swarmproof.load.locust_adapter.visits.slots import VisitOver
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
 from swarmproof.records.loads.succession import in_start_order
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.tracking.redirect_hops import FOLLOWING
 from swarmproof.records.tracking.script_objects import attribute_of
+from swarmproof.records.tracking.stream_life import open_streams
 
 #: After a step has taken this long, the next class starts.
 _HEAD_START_S: Final = 1.0
+#: The functions in which a script waits for a push.
+_PUSH_READERS: Final = ("Pushes.__next__", "RecordedWebSocket.recv_data_frame")
 
 
 class ClassRehearsal:
@@ -228,15 +231,7 @@ class ClassRehearsal:
         lines = script_lines((frame, frame.f_lineno or frame.f_code.co_firstlineno) for frame in frames)
         # gevent's compiled events and queues have no frames.
         is_idle = step.has_overslept or is_users(frames[0]) or is_synchronizing(frames[0])
-        stream = greenlet_state(greenlet).latest_stream
-        now_ns = time.monotonic_ns()
-        # What arrives in the background does not excuse a task that waits for a reply.
-        is_reading = (
-            stream is not None
-            and stream.is_flowing(now_ns)
-            and (stream.is_awaited or is_idle or greenlet is gevent.getcurrent())
-        )
-        if step.is_task and (is_reading or (is_idle and step.gets_pushes(now_ns))):
+        if step.is_task and _is_receiving(step, greenlet, frames, is_idle=is_idle):
             step.was_receiving = self._journal.has_activity = True
             step.note("was still receiving events or pushes when --task-timeout stopped it")
             return
@@ -278,6 +273,20 @@ class ClassRehearsal:
         self._may_go_on.wait()
         self._may_go_on.clear()
         return not self._may_stop
+
+
+def _is_receiving(step: OpenStep, greenlet: Any, frames: list[FrameType], *, is_idle: bool) -> bool:
+    """Whether events or pushes still reach a step. Those in the background do not excuse a wait for something else."""
+    now_ns = time.monotonic_ns()
+    is_free = is_idle or greenlet is gevent.getcurrent()
+    streams = (stream for stream in open_streams() if stream.reader() is greenlet)
+    if any(stream.is_flowing(now_ns) and (stream.is_awaited or is_free) for stream in streams):
+        return True
+    is_listening = any(frame.f_code.co_qualname in _PUSH_READERS and is_ours(frame) for frame in frames)
+    is_handling = now_ns - step.taken.latest_ns < LONG_NS  # it may have been stopped in a request that a push caused
+    if step.taken.is_flowing(now_ns) and (is_listening or is_handling):
+        return True
+    return is_idle and step.arrived.is_flowing(now_ns)
 
 
 def next_payload(user: Any) -> None:

@@ -224,6 +224,8 @@ class Evidence:
         self.possible_streams: set[str] = set()
         #: Operations whose times are the intervals between a server's own messages, not response times.
         self.intervals: set[str] = set()
+        #: By monotonic second, the successes that answered no request, in rows that may also count replies.
+        self.unasked: defaultdict[str, Counter[int]] = defaultdict(Counter)
         #: Where users were blocked in an unknown client until they were stopped -> how many, and the longest wait (s).
         self.blocked: dict[str, tuple[int, float]] = {}
         #: Those of these places at which the script itself waited for a queue, an event or a lock.
@@ -461,6 +463,9 @@ class Evidence:
         if self.overloads:
             taken["overloads"] = {name: dict(seconds) for name, seconds in self.overloads.items()}
             self.overloads.clear()
+        if self.unasked:
+            taken["unasked"] = {name: dict(seconds) for name, seconds in self.unasked.items()}
+            self.unasked.clear()
         if self.sends:
             taken["sends"] = {name: dict(seconds) for name, seconds in self.sends.items()}
             self.one_way.update(self.sends)
@@ -544,6 +549,8 @@ class Evidence:
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         for operation, seconds in taken.get("sends", {}).items():
             self.add_sends(redact(str(operation)), seconds, shift_s)
+        for operation, seconds in taken.get("unasked", {}).items():
+            self.unasked[redact(str(operation))].update({int(at_s) + shift_s: int(n) for at_s, n in seconds.items()})
         for operation, seconds in taken.get("overloads", {}).items():
             counted = self.overloads[redact(str(operation))]
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})

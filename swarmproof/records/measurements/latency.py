@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgpack
 
@@ -144,6 +144,12 @@ class Abandoned:
     begin_s: float
     end_s: float
     is_final: bool
+
+
+class Pushed(NamedTuple):
+    messages: int
+    #: How many of them have the wait since the previous one as their time.
+    intervals: int
 
 
 class LatencyStore:
@@ -452,6 +458,8 @@ class LatencyStore:
                 names.add(row)
         if row != operation:
             evidence.add_sends(row, evidence.sends.pop(operation, {}))
+            if operation in evidence.unasked:
+                evidence.unasked[row].update(evidence.unasked.pop(operation))
         if operation in evidence.roles:
             evidence.note_role(row, evidence.roles[operation])
         return row
@@ -628,6 +636,27 @@ class LatencyStore:
         """Count the pushes among all operations whose time is only the interval since the previous push."""
         names = self.evidence.intervals.intersection(self._names(None))
         return sum(self.outcomes(name, start_s, end_s)[OK] for name in names)
+
+    def unasked(self, operation: str) -> int:
+        """Count the pushes in a row of requests: what a script received although it had nothing unanswered."""
+        if not (by_second := self.evidence.unasked.get(operation)):
+            return 0
+        first_s = min(self.seconds(operation), default=0)  # a warm-up may be left out
+        return min(self.outcomes(operation)[OK], sum(n for at_s, n in by_second.items() if at_s >= first_s))
+
+    def pushes(self, operation: str | None = None) -> Pushed:
+        """Count the pushes among the successes of one operation, or of "all"."""
+        count = intervals = 0
+        for name in self._names(operation):
+            is_push = self.evidence.role_of(name) is Role.PUSH
+            found = self.outcomes(name)[OK] if is_push else self.unasked(name)
+            count += found
+            intervals += found if name in self.evidence.intervals or not is_push else 0
+        return Pushed(count, intervals)
+
+    def has_only_intervals(self, operation: str | None = None) -> bool:
+        """Whether the times of all its successes are intervals between pushes, and so no response times."""
+        return 0 < self.pushes(operation).intervals == self.outcomes(operation)[OK]
 
     def untimed(self, operation: str | None = None, start_s: int | None = None, end_s: int | None = None) -> int:
         """Count the successes without a response time, such as sent or pushed messages. They are not responses."""

@@ -60,7 +60,7 @@ def _requests_text(contents: Contents, replies: Value) -> str:
     of_breaker = [f"the circuit breaker refused {some(refused, 'further call')}"] if refused else []
     if not total.count:
         return "; ".join(["no request was completed", *of_breaker])
-    parts = [f"{count(total.failed)} of {some(total.count, 'request')} failed"]
+    parts = [f"{count(total.failed)} of {_counted(contents.latency, total.count)} failed"]
     if contents.with_warm_up is not None:
         parts[0] += " after the warm-up"
     attempts, raised = contents.latency.count_in(Role.CONNECT, FAILED), contents.raised_calls
@@ -95,6 +95,14 @@ def _requests_text(contents: Contents, replies: Value) -> str:
     return "; ".join(filter(None, [", ".join(parts), *of_breaker, times, lowered]))
 
 
+def _counted(store: LatencyStore, number: int) -> str:
+    """Name what the figures of "all" count. A user that only listens sends no request."""
+    if not (pushes := store.pushes().messages):
+        return some(number, "request")
+    is_all = pushes == store.outcomes()[OK] and not any(store.count_in(Role.REQUEST, bad) for bad in (FAILED, UNKNOWN))
+    return some(number, "pushed message") if is_all else f"{count(number)} requests and pushed messages"
+
+
 def reply_checks_text(contents: Contents) -> str:
     """Name the protocols in which the id and the payload of every reply to a task were checked; "" if there is none."""
     store, evidence = contents.latency, contents.latency.evidence
@@ -118,6 +126,11 @@ def _times(store: LatencyStore) -> str:
         return ""
     has_failures = store.outcomes()[FAILED] or store.outcomes()[UNKNOWN] or store.without_response.total()
     times = store.waited() if has_failures else store.histogram()
-    if supports(times.total, 99):
-        return f"p99 {time_text(times.percentile_us(99))}"
-    return f"max {time_text(times.max_us)}" if times.total else ""
+    if not times.total:
+        return ""
+    if store.has_only_intervals():
+        return f"the longest wait for a push was {time_text(times.max_us)}"
+    text = (
+        f"p99 {time_text(times.percentile_us(99))}" if supports(times.total, 99) else f"max {time_text(times.max_us)}"
+    )
+    return text + " (including waits for pushes)" * bool(store.pushes().intervals)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.listing import name_some
 from swarmproof.records.breakdown.figures import Figures
 from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore, Summary
@@ -86,7 +87,7 @@ def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     rows = [store.summary(name) for name in store.operations()]
     total = [store.summary()] if with_total and rows[1:] else []
     if wants_details() or not rows:
-        return table_lines(rows + total)
+        return table_lines(rows + total) + _intervals_note(store, rows)
     others = sorted(rows, key=lambda row: row.count, reverse=True)[_BUSIEST:]
     others.sort(key=lambda row: row.failed + row.unknown, reverse=True)
     omitted = {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
@@ -95,7 +96,17 @@ def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     if omitted:
         advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in omitted)
         lines.append(f"not shown: {some(len(omitted), 'more name')} (--details){advice}")
-    return lines
+    return lines + _intervals_note(store, [row for row in rows if row.operation not in omitted])
+
+
+def _intervals_note(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:
+    names = [row.operation for row in rows if store.pushes(row.operation).intervals]
+    if not names:
+        return []
+    verb = "are" if all(map(store.has_only_intervals, names)) else "include"
+    return [
+        f"the times of {name_some(list(map(short_name, names)))} {verb} waits for the next push, not response times"
+    ]
 
 
 def aligned(rows: Sequence[Sequence[str]], *, fits_cells: bool = False) -> list[str]:

@@ -110,6 +110,7 @@ def _judged(summary: Summary, verdict: dict[str, Any], problems: Sequence[str]) 
 def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
     total = live.total()
     answered = sum(live.store.count_in(role, OK) for role in (Role.REQUEST, Role.SETUP))
+    answered -= sum(map(live.store.unasked, live.store.rows_in(Role.REQUEST)))
     counts, _ = live.violations()
     broken = [
         f"{number} × {kind} in {operation}" for (kind, operation), number in counts.items() if kind not in INFORMATIONAL

@@ -63,6 +63,7 @@ def progress_line(
         "cancelled": summary.cancelled,
         "rate": recent_rate(store, now_ns // 1_000_000_000 - (WORKERS_LAG_S if is_master else 0)),
         "has_streams": bool(store.evidence.streams.by_name),
+        "has_only_intervals": store.has_only_intervals(),
         "fail_ratio": summary.failed / max(1, summary.count),
         "hub_lag_p99_s": health.lag_p99_s(),
         "generator_cpu_share": health.cpu_share(),
