@@ -80,15 +80,18 @@ def _tolerances() -> Iterator[str]:
 
 def _entry(name: str, kind: Kind, notes: Notes) -> str:
     meaning = kind.meaning.replace("Whether", "Checks whether", 1)
-    text = " ".join(filter(None, [f"{meaning}.", notes.purpose, notes.rules and f"See {notes.rules}."]))
+    text = " ".join(filter(None, [f"{meaning}.", notes.rules and f"See {notes.rules}."]))
     fields = [
+        ("Why it matters", notes.purpose),
         ("Example", notes.example),
         ("Effect", notes.effect or _effect(kind)),
         ("Accepted by", _acceptance(kind)),
         *_next_steps(kind),
     ]
     items = [f"- **{label}:** {value}\n" for label, value in fields if value]
-    if notes.messages:
+    if len(notes.messages) == 1:
+        items.append(f"- **Message:** {notes.messages[0]}\n")
+    elif notes.messages:
         items += ["- **Messages:**\n", *(f"  - {message}\n" for message in notes.messages)]
     return f"### {name}\n\n{text}\n\n{''.join(items)}"
 
@@ -105,11 +108,16 @@ def _effect(kind: Kind) -> str:
 def _acceptance(kind: Kind) -> str:
     if not kind.is_observation:
         return ""
-    fault = f"A {' or '.join(f'`{name}`' for name in kind.fault_kinds)} fault" if kind.fault_kinds else "A fault"
-    tolerances = " or ".join(f"`{name}`" for name in kind.tolerances)
+    fault = f"A {_any_of(kind.fault_kinds)} fault" if kind.fault_kinds else "A fault"
+    tolerances = _any_of(kind.tolerances)
     if kind.by_fault:
         return f"{fault}, or the tolerance {tolerances}." if tolerances else f"{fault}."
     return f"The tolerance {tolerances}." if tolerances else "Nothing."
+
+
+def _any_of(names: Sequence[str]) -> str:
+    quoted = [f"`{name}`" for name in names]
+    return " or ".join(filter(None, [", ".join(quoted[:-1]), *quoted[-1:]]))
 
 
 def _next_steps(kind: Kind) -> Iterator[tuple[str, str]]:

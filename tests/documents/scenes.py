@@ -273,6 +273,10 @@ SCENES = {
             Step("swarmproof report before/2* after/2*", says=("at least 5 runs", "trend.html")),
         ),
     ),
+    "recovery": Scene(
+        "docs/reference/recovery.md",
+        (Step("swarmproof run restart.toml", says=("was killed by SIGKILL", "verdict VALID")),),
+    ),
     "claims": Scene(
         "docs/reference/claims.md",
         (Step("swarmproof check lost-write.jsonl", says=("an acknowledged write was lost",), code=1),),

@@ -15,8 +15,16 @@ def test_the_page_is_that_of_the_code() -> None:
     assert catalogue.PAGE.read_text(encoding="utf-8") == catalogue.page(), "run `python -m scripts.reference`"
 
 
-def test_the_notes_are_about_kinds_that_exist() -> None:
-    assert NOTES.keys() - KINDS.keys() == set()
+def test_exactly_the_kinds_that_exist_have_a_purpose_and_an_example() -> None:
+    assert NOTES.keys() == KINDS.keys(), "scripts/catalogue.toml needs a table for each kind"
+    assert [name for name, notes in NOTES.items() if not (notes.purpose and notes.example)] == []
+
+
+def test_a_check_without_a_remedy_states_its_effect() -> None:
+    checks = {name: kind for name, kind in KINDS.items() if not kind.is_observation}
+    assert [
+        name for name, kind in checks.items() if not (kind.remedy or kind.remedy_if_unknown or NOTES[name].effect)
+    ] == []
 
 
 @pytest.mark.further
