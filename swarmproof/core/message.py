@@ -11,6 +11,10 @@ SEE_READS: Final = f"run {TRY} to see what the readers and invariants get"
 LOWER_LOAD: Final = "lower the load with a rate (--rate or Load) or fewer users, or raise the server's limits"
 #: For failures that may need the load or a fault, so that a single user would not repeat them.
 SEE_EXAMPLES: Final = "see the examples of the failures in the report"
+#: `report.topics.next_steps` replaces these words with a path, if the run has such a log.
+SERVER_LOG: Final = "the server's log"
+GENERATOR_LOG: Final = "the load generator's log"
+RUN_LOGS: Final = "the run's logs"
 #: With three failures expected, the chance of seeing none is below 5%.
 _EXPECTED_FAILURES: Final = 3
 #: The suggested command should still end within seconds.

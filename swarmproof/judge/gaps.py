@@ -59,7 +59,7 @@ _OLDER_DATA: Final = Message(
     "may have held data before this run, and cannot be checked", "begin the script's keys with self.keys.prefix"
 )
 NEEDS_ALL_WORKERS: Final = "check the data with a finished run in which no worker is lost"
-AVOID_SHORTAGE: Final = "raise that limit of the machine, add workers on other machines, or lower the load"
+AVOID_SHORTAGE: Final = "raise that limit on the load generator's machine, add workers on others, or lower the load"
 _PARTIAL: Final = "in the records that are left: "
 
 

@@ -32,7 +32,7 @@ from swarmproof.records.measurements.latency import CANCELLED, FAILED, SERVICE, 
 _Stretch = tuple[int, int]
 
 #: The next step for whatever a stall leaves undecided.
-REPEAT_WITHOUT_STALLS: Final = "repeat the test; if the generator stalls again, give it idle cores or more workers"
+REPEAT_WITHOUT_STALLS: Final = "repeat the test; if the load generator stalls again, give it idle cores or more workers"
 
 
 class StallDiscount:

@@ -44,7 +44,7 @@ _ALWAYS_SUMMARIZED = ("protocol", "faults", "thresholds")
 _CLAIMED = {"no lost writes": "no acknowledged write is lost"}
 _STRONGER = {"linearizability": "linearizable", "sequential": "sequential"}
 
-NOTHING_CLAIMED = "nothing was claimed (no ledger, invariant or threshold)"
+NOTHING_CLAIMED = "the test had no threshold, ledger or invariant to check"
 NO_WRITE_CHECKED = "no user write was checked"
 
 

@@ -61,13 +61,15 @@ from swarmproof.report.topics.waiting import waiting_of, waiting_text
 LABELS: Final = {REPLIES: "clients", DATA: "lost", RECOVERY: "recovery", LIMITS: "limits", TEST: "test"}
 QUESTIONS: Final = {
     REPLIES: "Were the replies right?",
-    DATA: "Was the data kept?",
+    DATA: "Was the data right?",
     RECOVERY: "Did it recover?",
     LIMITS: "Were the limits met?",
     TEST: "Did the test run as planned?",
 }
 #: A row names so many ledgers or limits.
 _NAMED: Final = 2
+#: So many limits that were not met are shown with their figures.
+_LIMITS_SHOWN: Final = 5
 #: With these findings, the figures of the load generator cover only a part of the load.
 _INCOMPLETE: Final = frozenset({DAMAGED_RECORDS, UNFINISHED_RUN, UNRECORDED_WORKER})
 
@@ -221,7 +223,9 @@ class _Writer:
             return clients_text(self._contents, answer.value)
         operations = self._stored.operations
         recorded = f"{some(operations, 'operation')} in the history" if operations else "no request was recorded"
-        return recorded + {Value.YES: ", none was wrong", Value.NO: ", at least one was wrong"}.get(answer.value, "")
+        return recorded + {Value.YES: "; no reply was wrong", Value.NO: "; at least one reply was wrong"}.get(
+            answer.value, ""
+        )
 
     def _lost(self) -> str:
         answer, kept = self._answers[DATA], kept_text(self._stored)
@@ -233,7 +237,7 @@ class _Writer:
         if (problem := self._problem(DATA)) and answer.value is Value.NO:
             is_invariant = self._stored.check(problem.check).facts.invariant is not None
             violation = "an invariant failed" if is_invariant else "the data is wrong"
-            text = f"{kept}; the violation is of another kind" if kept else f"not counted, but {violation}"
+            text = f"{kept or 'not counted'}, but {violation}"
             return self._because(text, problem)
         if problem:
             if self._stored.losses and not self._stored.losses.at_least:
@@ -259,9 +263,7 @@ class _Writer:
                 is_stated = problem.kind == UNSERVED_USERS and problem.sentence not in text
                 return describe_users(users) if is_stated else f"{text}; {describe_users(users)}"
             # The problem may be that of a service which the requests do not need.
-            return (
-                f"{text}, although {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
-            )
+            return f"{text}; {measured}" if measured and self._stored.check("liveness").verdict == VALID else text
         if answer.value is Value.NOT_ASKED:
             is_skipped = injected(self._contents) and not answer.findings  # as by the first releases
             return "not checked" if is_skipped else f"not tested: {answer.sentence}"
@@ -291,12 +293,9 @@ class _Writer:
         text = ", ".join(f"{number} of {len(results)} {word}" for word, number in counts.items() if number)
         if not text:
             return self._because("missed" if problem.effect == MISSED else "unknown", problem)
-        is_stated = problem.sentence in self._stated
-        if missed and not is_stated:
-            self._state(problem)
-            return f"{text}: {missed[0].text}"
-        names = name_some([result.limit for result in missed + undecided], _NAMED)
-        return f"{text}: {names}" if is_stated else self._because(text, problem)
+        first, *others = missed + undecided
+        shown = f"{first.limit} (see above)" if problem.sentence in self._stated else self._state(problem)
+        return f"{text}: {some_clauses([shown, *(result.text for result in others)], _LIMITS_SHOWN)}"
 
     def _test(self) -> str:
         """Say what the users ran, and what was measured about the script and the load generator."""

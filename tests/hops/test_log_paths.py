@@ -7,7 +7,7 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import INVALID, Verdict
-from swarmproof.report.topics.next_steps import with_log_path
+from swarmproof.report.topics.next_steps import completed
 from tests.hops.sketches import calls, record_of
 from tests.report.test_summary import killed
 
@@ -20,8 +20,8 @@ STEP = "see in the server's log"
     [
         ({"load>app": calls(20, 3), "app>stock": calls(20, 0.01)}, LASTING_SLOWDOWN, "app"),
         ({"load>app": calls(20, 3), "app>stock": calls(20, 3)}, LASTING_SLOWDOWN, "{stock1,stock2}"),
-        ({"load>app": calls(20, 0.01)}, LASTING_SLOWDOWN, "*"),
-        ({"load>app": calls(20, 3)}, "protocol", "*"),
+        ({"load>app": calls(20, 0.01)}, LASTING_SLOWDOWN, "{app,stock1,stock2}"),
+        ({"load>app": calls(20, 3)}, "protocol", "{app,stock1,stock2}"),
     ],
 )
 def test_only_a_step_about_the_waiting_leads_to_that_service(tmp_path, hops, kind, folder):
@@ -30,7 +30,7 @@ def test_only_a_step_about_the_waiting_leads_to_that_service(tmp_path, hops, kin
     contents.hops = record_of(dict.fromkeys(hops, calls(20, 0.01)), hops, hops)
     for name in MEMBERS["app"] + MEMBERS["stock"]:
         (tmp_path / "nodes" / name).mkdir(parents=True)
-        (tmp_path / "nodes" / name / "log").touch()
+        (tmp_path / "nodes" / name / "log").write_text("started")
     findings = [Finding.of(LASTING_SLOWDOWN, INVALID, "slow", "wait"), Finding.of(kind, INVALID, "bad", STEP)]
     contents.use_verdict(Verdict([as_check(Assessment("liveness", findings))]))
-    assert with_log_path(STEP, contents) == f"see in {tmp_path}/nodes/{folder}/log"
+    assert completed(STEP, contents) == f"see in {tmp_path}/nodes/{folder}/log"

@@ -5,20 +5,26 @@ import time
 
 import pytest
 
-from swarmproof.core.message import try_repeatedly
+from swarmproof.core.message import SERVER_LOG, try_repeatedly
 from swarmproof.judge.answers import decide
 from swarmproof.judge.finding import Finding
+from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import GENERATOR_TROUBLE, LAG, NO_SUCCESS, THRESHOLDS, UNREAD_DATA
+from swarmproof.judge.kinds.table import KINDS
 from swarmproof.judge.questions import DATA, UNKNOWN
 from swarmproof.records.histories.operations import INFO
 from swarmproof.records.run.faults import FaultRecord, append_fault
-from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation, append_observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT
-from swarmproof.report.contents import read_contents
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.storage.appending import describe_stopped
+from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.commands import try_arguments
+from swarmproof.report.topics.next_steps import completed
 from swarmproof.targets.stores.advice import NOT_SYNCED
+from tests.judge.outages.test_reconnects import CALL, Session
 from tests.workloads.test_ledger_checker import Shop
 
 HOST = "http://127.0.0.1:8000"
@@ -103,3 +109,32 @@ def test_a_loss_without_a_fault_leads_to_repeated_tries(tmp_path):
     shop.read("abc")
     summary = summary_of(read_contents(shop.run, shop.judge()))
     assert f"`swarmproof try a.py -H {HOST} --repeat 12`" in summary.next_steps[0]
+
+
+@pytest.mark.parametrize("printed", ["started", ""])
+def test_a_remedy_names_only_logs_that_exist_and_have_content(tmp_path, printed):
+    contents = Contents(RunDirectory(tmp_path), facts={"targets": [{"name": "app", "members": [{"name": "app"}]}]})
+    for name, text in {"app": printed, "locust": "started"}.items():
+        (tmp_path / "nodes" / name).mkdir(parents=True)
+        (tmp_path / "nodes" / name / "log").write_text(text)
+    remedies = [step for kind in KINDS.values() for step in (kind.remedy, kind.remedy_if_unknown)]
+    assert not [step for step in remedies if "nodes/" in step]
+    steps = [completed(step, contents) for step in (*remedies, "see in nodes/NAME/log why")]
+    paths = {path for step in steps for path in re.findall(r"\S*nodes\b[\w/*]*", step)}
+    expected = {"nodes", "nodes/locust/log", *["nodes/app/log"] * bool(printed)}
+    assert paths == {str(tmp_path / name) for name in expected}
+    assert not [step for step in steps if SERVER_LOG in step]
+
+
+def test_a_missed_time_limit_leads_to_the_slow_request():
+    session = Session(faults=()).at(CALL, range(25))
+    (step,) = verdict_of(session.case(p50="< 1us")).decision.next_steps
+    assert CALL in step
+
+
+def test_a_file_that_could_not_be_written_is_one_problem_with_its_remedy(tmp_path):
+    shop, problem = Shop(tmp_path), describe_stopped("observations.jsonl", "ENOSPC")
+    shop.run.write_json("run.json", {"harness_problems": [problem]})
+    shop.run.file("stopped.ENOSPC.observations.jsonl").touch()
+    worst = shop.judge().decision.problems[0]
+    assert (worst.kind, worst.sentence, "free space" in worst.next_step) == (DAMAGED_RECORDS, problem, True)

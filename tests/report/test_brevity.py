@@ -120,7 +120,7 @@ def test_a_crash_of_a_service_is_not_blamed_on_the_harness(tmp_path, kind, start
     contents = killed(tmp_path, facts={"targets": [{"members": [{"name": "db"}, {"name": "web"}]}]})
     for name in ("db", "web"):
         (tmp_path / "nodes" / name).mkdir(parents=True)
-        (tmp_path / "nodes" / name / "log").touch()
+        (tmp_path / "nodes" / name / "log").write_text("started")
     exited = as_check(Assessment("services", [Finding.of(kind, "unknown", "gone", subject="db")]))
     contents.use_verdict(Verdict([exited], harness_problems=["gone"], harness_kinds={"gone": kind}))
     answers = answers_in(printed(contents))

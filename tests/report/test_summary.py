@@ -207,7 +207,7 @@ def test_any_value_of_a_verdict_may_be_damaged(invalid):
     [
         ({}, "--threshold 'recovery < 7s'"),
         ({"thresholds": {"fail_ratio before faults": "< 1%"}}, "--threshold 'recovery < 7s'"),
-        ({"thresholds": {"recovery": "< 5s"}}, "nothing to fix"),
+        ({"thresholds": {"recovery": "< 5s"}}, "the failures did not fail the run"),
         ({"load": {"lagged_seconds": list(range(100, 110))}}, "generator"),
     ],
 )

@@ -23,11 +23,11 @@ from swarmproof.judge.kinds import (
     UNEVEN_LOAD,
     UNFINISHED_RUN,
 )
-from swarmproof.judge.verdict import VALID, Examined, grouped, plural
+from swarmproof.judge.verdict import VALID, Examined, grouped, lasting, plural
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
 from swarmproof.records.measurements.generator_stalls import LONG_STALL_S, Stall
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -78,11 +78,8 @@ def assess(case: "Case") -> Assessment | None:
     troubles = _shortages(case, evidence)
     in_outages = drops_in_outages(case) if load.all_dropped > 0 else []
     if dropped > 0 and not in_outages:
-        troubles.append(
-            _missed_arrivals(
-                case.info, sizing, f"the generator dropped {dropped} arrivals that it could not issue in time"
-            )
-        )
+        due = plural(max(load.due or 0, dropped + (load.issued or 0)), load.rate_counts.removesuffix("s"))
+        troubles.append(_missed_arrivals(case, sizing, f"{grouped(dropped)} of {due} could not start in time"))
     if load.rate_counts == TASKS:
         troubles += _of_tasks(case, sizing)
     elif load.profile.class_groups:
@@ -173,10 +170,17 @@ def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
 
 
-def _missed_arrivals(info: RunInfo, sizing: Sizing, text: str) -> Message:
+def _missed_arrivals(case: "Case", sizing: Sizing, text: str) -> Message:
     """Arrivals are missed for lack of CPU time or of users. If neither explains it, the kind's remedy applies."""
-    for_users = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
-    return Message(text, for_users if sizing.users else advice_on_processes(sizing, info), details=text)
+    step = advice_on_processes(sizing, case.info)
+    if sizing.users and case.latency:
+        times = case.latency.histogram(kind=SERVICE)
+        text += f": all {plural(case.info.load.target_users, 'user')} were busy"
+        text += f", and the server's replies took {lasting(times.sum_us * 1000 // max(times.total, 1))} on average"
+        step = f"use -u {sizing.users}, which this rate needs at these response times, or lower the rate"
+    elif step:
+        text += ": the load generator lacked CPU time"
+    return Message(text, step, details=text)
 
 
 def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
@@ -186,13 +190,12 @@ def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
         step = "raise `cpu_limit` in [load.kubernetes], or add workers"
         yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=step)
     if was_bottleneck(load):
-        lag_s = load.hub_lag_p99_s or 0.0
-        why = f"its event loop woke up to {lag_s:.2f} s late"
+        lag_s, share = load.hub_lag_p99_s or 0.0, load.generator_cpu_share
+        why = f"it was up to {lag_s:.2f} s late" + (f", and used {share:.0%} of a core" if share else "")
         if load.stalls and load.stalls.blocking_call:
             why = f"a call in {load.stalls.blocking_call} blocked all users for up to {load.hub_lag_max_s or 0:.1f} s"
         elif was_held_up(load):
-            used = f"it used only {load.generator_cpu_share:.0%} of a core"
-            why = f"a busy machine or a blocking call delayed it by up to {lag_s:.2f} s ({used})"
+            why = f"it was held up for up to {lag_s:.2f} s, although it used only {share:.0%} of a core"
         text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
         step = f"{remedy_for_lag(info, sizing)}; to accept the delays, add --tolerate {LAG_TOLERANCE}"
         yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=step)
@@ -215,9 +218,7 @@ def _of_tasks(case: "Case", sizing: Sizing) -> Iterator[Message]:
     issued, unissued = load.issued or 0, load.unissued or 0
     length_s = ((load.end_ns or 0) - (load.start_ns or 0)) / 1e9
     if length_s > 0 and is_backlog(case, unissued, (issued + (load.dropped or 0) + unissued) / length_s, length_s):
-        yield _missed_arrivals(
-            case.info, sizing, f"{grouped(unissued)} tasks were due and had no free user when the load ended"
-        )
+        yield _missed_arrivals(case, sizing, f"{grouped(unissued)} due tasks had not started when the load ended")
     if (load.tasks_without_request or 0) >= issued:
         text = f"none of the {grouped(issued)} scheduled tasks reported a request" if issued else "no task was started"
         yield Message(text, SEE_REQUESTS, details=text)
@@ -269,7 +270,10 @@ def _shortages(case: "Case", evidence: dict[str, Any]) -> list[Message]:
         shortages.append(Message(text, "remove that obstacle, or use fewer users", details=text))
     if known.refused:
         evidence["refused_by_this_machine"] = dict(known.refused)
-        what = " and ".join(f"{name} {grouped(count)} times" for name, count in known.refused.most_common())
-        text = f"the load generator ran out of {what}: its users could not run their tasks"
+        what = " and ".join(
+            f"{name} {'once' if count == 1 else f'{grouped(count)} times'}"
+            for name, count in known.refused.most_common()
+        )
+        text = f"the load generator ran out of {what}"
         shortages.append(Message(text, AVOID_SHORTAGE, details=text))
     return shortages

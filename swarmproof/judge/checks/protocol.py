@@ -104,7 +104,8 @@ def assess(case: Case) -> Assessment | None:
             step = NARROW_IDS
         elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
             step = _DECLARE_STREAM
-        finding = Finding.of(NAME, INVALID, f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}", step)
+        counts = f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}"
+        finding = Finding.of(NAME, INVALID, f"the server answered wrongly: {counts}", step, details=counts)
         return answer([finding], evidence, _counterexample(case, examples, chosen, others) if examples else None)
     if doubtful := told.get(WITHOUT_SETUP):
         details = (
@@ -135,12 +136,12 @@ def assess(case: Case) -> Assessment | None:
     if pushes:
         said.append(f"{plural(pushes, 'pushed message')} arrived")
     if accepted:
-        said.append(f"{grouped(accepted)} responses passed their clients' checks")
+        said.append(f"{plural(accepted, 'request')} succeeded")
         if rejected:
             said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
     kind, sentence = NAME, said[0]
     if checked and accepted:
-        sentence += f", and {grouped(accepted)} more passed their clients' checks"
+        sentence += f", and {grouped(accepted)} more requests succeeded"
     if despite_status := latency.evidence.rejected_replies.total():
         kind = REJECTED_REPLIES
         sentence += f", but the client rejected {plural(despite_status, 'response')} with a 2xx status"

@@ -9,20 +9,27 @@ from swarmproof.core.listing import name_some
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.finding import Finding
+from swarmproof.judge.gaps import AVOID_SHORTAGE
 from swarmproof.judge.kinds import UNFINISHED_RUN
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.records.storage.appending import describe_stopped
 from swarmproof.records.storage.damage import is_unfinished
 
 NAME: Final = "records"
 _AFTER_TERMINATION: Final = "run it again; to end a run early with a verdict, use `swarmproof down` or one Ctrl-C"
+_MORE_SPACE: Final = "free space on the disk of the run directory, and run again"
+#: By the error that kept a file from being written.
+_REMEDIES: Final = {"ENOSPC": _MORE_SPACE, "EDQUOT": _MORE_SPACE, "EMFILE": AVOID_SHORTAGE, "ENFILE": AVOID_SHORTAGE}
 
 
 def assess(case: Case) -> Assessment | None:
     """Return no check if the records are whole. The rules for its observations make it UNKNOWN."""
-    found = [Observation(DAMAGED_RECORDS, name, text) for name, text in case.damage.items()]
+    found = [
+        Observation(DAMAGED_RECORDS, name, text, next_step=_step_for(name, text)) for name, text in case.damage.items()
+    ]
     if damaged := case.info.damaged:
         source = "the first line of the export" if case.protocol is None else RUN_JSON
         text = f"{source} is damaged: invalid value for {name_some(damaged)}"
@@ -38,3 +45,7 @@ def assess(case: Case) -> Assessment | None:
     if case.operations_before > case.operations:  # this verdict replaces the one that has the number
         evidence["operations_before"] = case.operations_before
     return Assessment(NAME, [Finding.of(NAME, VALID, "")], evidence, observations=tuple(found))
+
+
+def _step_for(name: str, damage: str) -> str:
+    return next((step for error, step in _REMEDIES.items() if damage == describe_stopped(name, error)), "")

@@ -10,7 +10,8 @@ from collections import Counter
 from functools import partial
 from typing import Any, NamedTuple
 
-from swarmproof.core.listing import some_clauses
+from swarmproof.core.listing import name_some, some_clauses
+from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
@@ -34,11 +35,14 @@ NAME = "user code"
 #: Places named in the reason, and kept in the evidence.
 _NAMED = 3
 _KEPT = 20
-_CHECK_THE_RESPONSE = "each followed a failed request: handle that failure at this line, or add --tolerate exceptions"
-_REPORT_IT = "see why these calls failed; to record them by name, pass the error as exception= to the `request` event"
+_CHECK_THE_RESPONSE = (
+    f"each exception followed a failed request: {SEE_EXAMPLES}; "
+    "to go on after a failure, handle it at that line, or add --tolerate exceptions"
+)
+_REPORT_IT = "to count these calls as failed requests, pass the error as exception= to the `request` event"
 _SEE_THE_FAULT = (
     "compare the reply before the exception with the server's log; "
-    "if the fault left the reply wrong, check it with catch_response or expect=, so that its request fails"
+    "to count such a reply as a failed request, check it with catch_response or expect="
 )
 
 
@@ -53,6 +57,13 @@ class _Unexplained(NamedTuple):
 
     def __str__(self) -> str:
         return f"{grouped(self.number)} × {self.place.exception}{_said(self.message)}{_where(self.place)}"
+
+    @property
+    def sentence(self) -> str:
+        times = "once" if self.number == 1 else f"{grouped(self.number)} times"
+        if self.place.is_check:
+            return f"an assert failed {times}{_where(self.place)}{_said(self.message)}"
+        return f"the script raised {self.place.exception} {times}{_where(self.place)}{_said(self.message)}"
 
 
 def assess(case: Case) -> Assessment | None:
@@ -100,7 +111,7 @@ def assess(case: Case) -> Assessment | None:
     if not found:
         why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
         why = "caused by the generator's shortage, or otherwise explained" if in_shortage else why
-        finding = Finding.of(NAME, VALID, f"the scenario's exceptions ({grouped(examined.operations)}) were {why}")
+        finding = Finding.of(NAME, VALID, f"the script's exceptions ({grouped(examined.operations)}) were {why}")
         return answer([finding], evidence)
     first = raised[(asserts or found)[0].place]
     onset = ""
@@ -109,22 +120,22 @@ def assess(case: Case) -> Assessment | None:
         onset = f"beginning {f'{delay_s} s after' if delay_s > 1 else 'at'} the fault {fault.title}, "
     if asserts:
         place, message, *_ = asserts[0]
-        sentence = f"an assert of the scenario failed in {place.task} ({place.line}){_said(message)}"
+        sentence = f"an assert of the script failed in {place.task} ({place.line}){_said(message)}"
         example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
-        reason = f"{onset}{plural(evidence['failed_asserts'], 'assert')} of the scenario failed: {_named(asserts)}"
-        brief = f"{onset}an assert failed: {asserts[0]}{_others(asserts)}"
+        reason = f"{onset}{plural(evidence['failed_asserts'], 'assert')} of the script failed: {_named(asserts)}"
+        brief = f"{onset}{asserts[0].sentence}{_others(asserts)}"
         subject = next(entry.place.exception for entry in in_order if entry.kind == FAILED_ASSERT)
         return answer([Finding.of(FAILED_ASSERT, INVALID, brief, subject=subject, details=reason)], evidence, example)
     kind, subject = in_order[0].kind, in_order[0].place.exception
     if omission := found[0].omission:
         doubt = omission.value.with_prefix(f"{_named([entry for entry in found if entry.omission])}, but ")
         return answer([Finding.from_message(kind, UNKNOWN, doubt, subject=subject)], evidence)
-    reason = f"{onset}the scenario's own code raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
+    reason = f"{onset}the script raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
     is_unreported = bool(raised[found[0].place].calls_by_second(BROKEN_CALLS))
     step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
     step = step or (_SEE_THE_FAULT if onset else "")
-    brief = f"{onset}the script raised {found[0]}{_others(found)}"
+    brief = f"{onset}{found[0].sentence}{_others(found)}"
     finding = Finding.of(kind, UNKNOWN, brief, step, subject=subject, details=reason)
     # A load that never worked causes exceptions. Without a connection, `on_connect` has not stored what the tasks need.
     cause = FailedLoad(case, case.latency).of_whole_load()
@@ -219,7 +230,7 @@ def _named(found: list[_Unexplained]) -> str:
 
 
 def _others(found: list[_Unexplained]) -> str:
-    return f" (and at {plural(len(found) - 1, 'other line')})" if found[1:] else ""
+    return f" (and at {name_some([entry.place.line or entry.place.task for entry in found[1:]])})" if found[1:] else ""
 
 
 def _where(place: Place) -> str:

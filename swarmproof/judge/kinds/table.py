@@ -7,7 +7,7 @@ A remedy must fit every finding of its kind. If the kind does not imply a cause,
 
 from typing import Final
 
-from swarmproof.core.message import SEE_EXAMPLES, SEE_READS, SEE_REQUESTS, TRY
+from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_READS, SEE_REQUESTS, SERVER_LOG, TRY
 from swarmproof.judge import kinds
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.kinds.row import Kind
@@ -32,18 +32,20 @@ from swarmproof.records.run.observations import DAMAGED_RECORDS
 
 # The remedies that several kinds share.
 _RUN_LONGER: Final = "leave out the run time or raise it, so that the load outlasts the recovery deadline"
-_FIND_OUTAGE: Final = "see in the server's log why it still fails, or raise recovery_within_s if it is only slow"
-_READ_LOG: Final = "see in nodes/NAME/log why the service is down, or raise recovery_within_s if it is only slow"
-_FRESH_READS: Final = "look up those reads in the application's log; if they may be stale, add --tolerate stale"
-_READ_BACK: Final = "see in the server's log why the data could not be read back"
+_FIND_OUTAGE: Final = f"look up those requests in {SERVER_LOG}; to allow a longer recovery, raise recovery_within_s"
+_READ_LOG: Final = f"read the end of {SERVER_LOG}; to allow a longer recovery, raise recovery_within_s"
+_FRESH_READS: Final = f"look up those reads in {SERVER_LOG}; if they may be stale, add --tolerate stale"
+_READ_BACK: Final = f"look up the final reads in {SERVER_LOG}"
 _WRITE_AND_READ: Final = "see with --details which writes or final reads failed or are missing"
 _DURABLE: Final = "acknowledge a write only after it is committed, synced and replicated"
+_SEE_THAT_TIME: Final = f"look up that time in {SERVER_LOG}"
+_SEE_THE_LOAD: Final = "compare the users with the CPU time in the report (Load, Load generator), or lower the rate"
 _ISOLATE: Final = "raise the isolation level, or set `claims` to what the store promises"
 _TRANSACT: Final = "run longer with more users, so that transactions commit and overlap"
-_EXAMPLE: Final = "look up the operations of the counterexample (--details) in the server's log"
+_EXAMPLE: Final = f"look up the operations of the counterexample (--details) in {SERVER_LOG}"
 _WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows it, set `claims` to what it promises"
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
-_COMPARE_LINE: Final = "compare that line of the script with what the server returned"
+_COMPARE_LINE: Final = f"compare that assert with the server's reply, which {TRY} and the report's examples show"
 _FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
 _JUDGE_THE_REST: Final = f"to judge the limits anyway, add --tolerate {LOST_WORKERS_TOLERANCE}"
 
@@ -155,8 +157,8 @@ KINDS: Final[dict[str, Kind]] = {
     "election": Kind(
         RECOVERY,
         "Whether another node led in time and took writes, under `election-test`",
-        remedy="see in the server's log why no other node took over, or raise --within",
-        remedy_if_unknown="fix what disturbed or ended the test (--details), and run it again",
+        remedy=f"look up the election in {SERVER_LOG}; to allow a longer one, raise --within",
+        remedy_if_unknown="see with --details what disturbed or ended the test, and run it again",
         causes=_UNPROVEN | {kinds.NO_FAILOVER},
     ),
     kinds.LOST_WRITES: Kind(
@@ -168,7 +170,7 @@ KINDS: Final[dict[str, Kind]] = {
     kinds.DUPLICATES: Kind(
         DATA,
         "Whether no write was applied twice",
-        remedy="look up the duplicates (--details) in the server's log; if they were retries, make them idempotent",
+        remedy=f"look up the duplicates (--details) in {SERVER_LOG}",
         remedy_if_unknown="add a task that reads",
         causes={"linearizability", "sequential"},
     ),
@@ -176,7 +178,7 @@ KINDS: Final[dict[str, Kind]] = {
         RECOVERY,
         "In a new version every request failed, or every one of a name, even if a rollback cured that",
         effect=INVALID,
-        remedy="look up the errors in the new version's log in nodes/, and fix it before you deploy it",
+        remedy=f"do not deploy this version; look up its errors in {RUN_LOGS}",
         causes=_OF_OUTAGES | {services.RESTART, services.UNHEALTHY},
     ),
     services.EXIT: Kind(
@@ -185,7 +187,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         tolerances=("exits",),
         is_always_listed=True,
-        remedy="see in nodes/NAME/log why it exited; if it is meant to exit, add --tolerate exits",
+        remedy=f"read the end of {SERVER_LOG}; if it is meant to exit, add --tolerate exits",
         causes=_OF_DEATHS,
         stops_all_requests=True,
     ),
@@ -193,7 +195,7 @@ KINDS: Final[dict[str, Kind]] = {
         RECOVERY,
         "A fault could not be healed as planned",
         effect=UNKNOWN,
-        remedy="fix the cause of that error, or raise the target's ready_within if it only starts slowly",
+        remedy=f"read the end of {SERVER_LOG}; to allow a slower start, raise the target's ready_within",
         causes=_OF_DEATHS,
         stops_all_requests=True,
     ),
@@ -230,7 +232,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=INVALID,
         tolerances=("unrecovered",),
         is_always_listed=True,
-        remedy="raise recovery_within_s if that is acceptable",
+        remedy=f"{_SEE_THAT_TIME}; to allow a longer recovery, raise recovery_within_s",
         causes=_OF_OUTAGES,
     ),
     kinds.NO_RECOVERY: Kind(
@@ -248,14 +250,14 @@ KINDS: Final[dict[str, Kind]] = {
         effect=INVALID,
         tolerances=("unrecovered", OVERLOAD),
         is_always_listed=True,
-        remedy="see in the server's log why it is still slow, or raise slowdown_factor if that is acceptable",
+        remedy=f"look up those requests in {SERVER_LOG}; to allow such times, raise slowdown_factor",
         causes=_UNPROVEN | {kinds.LASTING_SLOWDOWN, kinds.UNANSWERED_REQUESTS, kinds.THRESHOLDS, kinds.RECOVERY_LIMIT},
     ),
     services.LATE_SERVICE: Kind(
         RECOVERY,
         "An untolerated exit or ill health of a service outlasted the deadline, but ended before the load did",
         effect=INVALID,
-        remedy="speed up its recovery, or raise `recovery_within_s` in [evidence]",
+        remedy=f"{_SEE_THAT_TIME}; to allow a longer recovery, raise `recovery_within_s` in [evidence]",
         causes=_OF_FAILURES | {services.RESTART, services.UNHEALTHY, kinds.RECOVERY_LIMIT},
     ),
     kinds.NO_CONNECTION: Kind(
@@ -304,7 +306,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         tolerances=("unrecovered",),
         is_always_listed=True,
-        remedy="see in the server's log what became of their sessions and subscriptions",
+        remedy=f"look up those users' last requests in {SERVER_LOG}",
         causes=_UNPROVEN | {kinds.UNANSWERED_REQUESTS, kinds.SILENCE, kinds.RECOVERY_LIMIT},
     ),
     kinds.UNPROVEN_RECOVERY: Kind(
@@ -338,7 +340,7 @@ KINDS: Final[dict[str, Kind]] = {
         "Every request of a worker failed, while its user classes worked on others",
         effect=UNKNOWN,
         tolerances=("failing-workers",),
-        remedy="check that worker's route and settings; if it is meant to fail, add --tolerate failing-workers",
+        remedy=f"{SEE_EXAMPLES}; if they are expected, add --tolerate failing-workers",
         names_subjects=True,
         causes={kinds.FAILED_REQUESTS, kinds.STOPPED_USERS, kinds.FEWER_USERS, kinds.THRESHOLDS},
     ),
@@ -381,7 +383,7 @@ KINDS: Final[dict[str, Kind]] = {
     "protocol": Kind(
         REPLIES,
         "Whether each reply matches its request",
-        remedy="compare the wrong reply (--details) with its request in the server's log",
+        remedy=f"compare the wrong reply (--details) with its request in {SERVER_LOG}",
         remedy_if_unknown=SEE_REQUESTS,
         causes={load.ABORTED_LOAD, kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
     ),
@@ -405,7 +407,7 @@ KINDS: Final[dict[str, Kind]] = {
         "The script or its users ended the load right after an error",
         effect=UNKNOWN,
         tolerances=("early-end",),
-        remedy="fix the cause of that error, or add --tolerate early-end if the script had done its work",
+        remedy=f"{SEE_EXAMPLES}; if that end is intended, add --tolerate early-end",
         causes={kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
     ),
     services.UNREPLACED_CHILD: Kind(
@@ -429,7 +431,7 @@ KINDS: Final[dict[str, Kind]] = {
     HARNESS_ERROR: Kind(
         TEST,
         "swarmproof could not run or report the test",
-        remedy="fix this error with the help of the logs in the run's nodes/, and run again",
+        remedy=f"look up this error in {RUN_LOGS}, and run again",
         causes={kinds.NOTHING_EXAMINED},
     ),
     # Requests.
@@ -458,13 +460,15 @@ KINDS: Final[dict[str, Kind]] = {
         RECOVERY,
         "A request name failed, hung or stalled, and then worked again",
         effect=NOTED,
+        remedy=f"{_SEE_THAT_TIME}; if outages are expected, add --tolerate outages",
         by_fault=True,
         tolerances=("outages", OVERLOAD),
     ),
     kinds.SILENCE: Kind(
         RECOVERY,
-        "A busy request name fell silent or was only refused",
+        "A busy request name got no reply for a time, or was only refused",
         effect=NOTED,
+        remedy=f"{_SEE_THAT_TIME}; if outages are expected, add --tolerate outages",
         by_fault=True,
         tolerances=("outages", OVERLOAD),
     ),
@@ -472,6 +476,7 @@ KINDS: Final[dict[str, Kind]] = {
         RECOVERY,
         "Requests had waited for 3 s or more when their users were stopped",
         effect=NOTED,
+        remedy=f"look up those requests in {SERVER_LOG}; if they may wait so long, add --tolerate unrecovered",
         by_fault=True,
         tolerances=("unrecovered", OVERLOAD),
     ),
@@ -506,7 +511,7 @@ KINDS: Final[dict[str, Kind]] = {
         by_fault=True,
         tolerances=("restarts",),
         is_always_listed=True,
-        remedy="see in nodes/NAME/log why it exited, or add --tolerate restarts",
+        remedy=f"look up that exit in {SERVER_LOG}; if it is expected, add --tolerate restarts",
     ),
     services.UNHEALTHY: Kind(
         RECOVERY,
@@ -515,12 +520,13 @@ KINDS: Final[dict[str, Kind]] = {
         by_fault=True,
         tolerances=("unhealthy", OVERLOAD),
         is_always_listed=True,
-        remedy="see in nodes/NAME/log why it was unhealthy, or add --tolerate unhealthy",
+        remedy=f"{_SEE_THAT_TIME}; if it is expected, add --tolerate unhealthy",
     ),
     services.CRASHED_CHILD: Kind(
         RECOVERY,
         "A long-lived child process of a service crashed",
         effect=NOTED,
+        remedy=f"look up that crash in {SERVER_LOG}; if it is expected, add --tolerate children",
         by_fault=True,
         tolerances=("children",),
     ),
@@ -583,7 +589,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "swarmproof's proxy, network, simulated disk, health probe or watch of a cluster failed",
         effect=UNKNOWN,
-        remedy="look up that error in the logs in the run's nodes/, and run again",
+        remedy=f"look up that error in {RUN_LOGS}, and run again",
     ),
     # The locustfile.
     load.SETUP_NOT_REPEATED: Kind(
@@ -613,7 +619,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "swarmproof's or Locust's own code raised an exception",
         effect=UNKNOWN,
-        remedy="report it as a bug of swarmproof, with the traceback from the logs in the run's nodes/",
+        remedy=f"report it as a bug of swarmproof, with the traceback from {GENERATOR_LOG}",
         causes={kinds.COUNTS_DIFFER},
     ),
     kinds.COUNTS_DIFFER: Kind(
@@ -729,7 +735,7 @@ KINDS: Final[dict[str, Kind]] = {
         "A ledger has an entry that the ledger it `follows` lacks",
         effect=INVALID,
         tolerances=("orphans",),
-        remedy="look up those entries in the application's log; if they are expected, add --tolerate orphans",
+        remedy=f"look up those entries in {SERVER_LOG}; if they are expected, add --tolerate orphans",
     ),
     ledgers.REFUSED_ENTRIES: Kind(
         DATA,
@@ -882,7 +888,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "The generator fell behind, ran out of a resource, or could not run some users. Only lag can be tolerated",
         effect=UNKNOWN,
-        remedy="add workers or users, or lower the rate",
+        remedy=_SEE_THE_LOAD,
         tolerances=(kinds.LAG_TOLERANCE,),
         timing_subjects=(kinds.LAG,),
         is_always_listed=True,
@@ -901,7 +907,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "A class with a rate dropped tasks, or ended with a backlog of them",
         effect=UNKNOWN,
-        remedy="add workers, shorten on_start, or lower the rate",
+        remedy=_SEE_THE_LOAD,
         is_always_listed=True,
     ),
     kinds.USER_LIMIT: Kind(TEST, "Tasks of a rate started late, because their class had no user left", effect=NOTED),
@@ -910,7 +916,8 @@ KINDS: Final[dict[str, Kind]] = {
         "Iterations did not run or finish, over a tenth of a `Load`'s tasks were cut off, or a planned class never ran",
         effect=UNKNOWN,
         tolerances=(kinds.UNFINISHED_TOLERANCE,),
-        remedy=f"give the work more time, or add --tolerate {kinds.UNFINISHED_TOLERANCE}",
+        remedy="see in the report (Load) which tasks did not finish; "
+        f"if that is expected, add --tolerate {kinds.UNFINISHED_TOLERANCE}",
         is_always_listed=True,
     ),
     kinds.CUT_TASKS: Kind(
@@ -981,13 +988,13 @@ KINDS: Final[dict[str, Kind]] = {
     ledgers.LEDGER: Kind(
         DATA,
         "Whether a ledger's final read agrees with its writes",
-        remedy="look up the writes that the report lists in the application's log",
+        remedy=f"look up the writes that the report lists in {SERVER_LOG}",
         remedy_if_unknown=f"run {TRY} to see the writes, and what the reader returns",
     ),
     kinds.RACE: Kind(
         DATA,
         "Whether concurrent requests to one object of a `Resource` left it correct",
-        remedy_if_unknown="look up the missing object in the application's log",
+        remedy_if_unknown=f"look up the missing object in {SERVER_LOG}",
     ),
     kinds.INVARIANT: Kind(
         DATA,
@@ -1019,13 +1026,13 @@ KINDS: Final[dict[str, Kind]] = {
     kinds.THRESHOLDS: Kind(
         LIMITS,
         "Whether the limits were met",
-        remedy="see in the report's timeline when it was missed, then fix that or relax the limit",
+        remedy="see in the report's charts how that figure changed during the run",
         remedy_if_unknown="see with --details why the figure is unknown, or limit one that the report shows",
     ),
     kinds.RECOVERY_LIMIT: Kind(
         LIMITS,
         "Whether a threshold on `recovery` was met",
-        remedy="see in the report's timeline what delayed the recovery, then fix that or relax the limit",
+        remedy=f"see in the report's timeline which requests failed or waited, and look them up in {SERVER_LOG}",
         remedy_if_unknown="add users or shorten their waits, so that the outage is timed more exactly",
     ),
     kinds.FAULTS: Kind(

@@ -79,8 +79,10 @@ def attributed(summary: Finding, rulings: Iterable[Ruling]) -> Finding:
 def _as_finding(first: Ruling, *others: Ruling) -> Finding:
     kind = kind_of_observation(first.kind)
     sentence = replace(first, text=first.brief or first.text).sentence
-    sentence += and_more(len(others), before=", ", after=" of this kind")
     if others and kind.names_subjects:
-        sentence += f" ({name_some([ruling.subject for ruling in others])})"
+        sentence += f"; likewise {name_some([ruling.subject for ruling in others])}"
+    elif others:
+        second = replace(others[0], text=others[0].brief or others[0].text).sentence
+        sentence += f"; {second}" + and_more(len(others) - 1, before="; ", after=" of this kind")
     finding = Finding(kind.question, first.kind, first.subject, first.effect, sentence, first.next_step)
     return replace(finding, is_diagnosed=bool(first.next_step) and not kind.is_symptom)

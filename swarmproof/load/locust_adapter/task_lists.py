@@ -66,6 +66,14 @@ def unrunnable_functions(user: Any) -> set[str]:
     return {task_name(function) for function in functions if any(test(function) for test in tests)}
 
 
+def why_task_hides_method(user_class: type) -> str:
+    """Return the refusal of a task that has replaced a method with which Locust starts or stops users, or ""."""
+    for name in ("start", "stop"):
+        if getattr(user_class, name, None) in (getattr(user_class, "tasks", None) or ()):
+            return f"the task {user_class.__name__}.{name} replaces Locust's method User.{name}; rename the task"
+    return ""
+
+
 def why_unschedulable(user_class: type) -> str:
     """Return why the tasks of a class cannot be scheduled or counted, or ""."""
     for holder in _holders(user_class):

@@ -93,6 +93,12 @@ def error_text(name: str) -> str:
     return f"the disk was full ({os.strerror(number)})" if name in ("ENOSPC", "EDQUOT") else os.strerror(number)
 
 
+def describe_stopped(name: str, error: str) -> str:
+    """Return the sentence for an entry of `stopped_in`."""
+    what = f"{name} is incomplete" if error == NOT_RECEIVED else f"swarmproof could not write all of {name}"
+    return f"{what}: {error_text(error)}"
+
+
 def note_stopped(path: Path, error: str) -> None:
     """Note that the file at `path` lacks records. `error` is a symbol from `error_name`."""
     if path not in _stopped:

@@ -20,7 +20,7 @@ from swarmproof.records.run_directory import (
     RunDirectory,
     RunDirectoryError,
 )
-from swarmproof.records.storage.appending import error_text, stopped_in
+from swarmproof.records.storage.appending import describe_stopped, stopped_in
 from swarmproof.records.storage.file_list import RECORDS_JSON, compare_with_file_list, record_files
 from swarmproof.records.storage.salvage import SalvagedRun, note_damage, salvaging
 from swarmproof.records.storage.streams import note_cut_record
@@ -38,7 +38,7 @@ def open_salvaged(source: RunDirectory) -> tuple[SalvagedRun, RunInfo]:
     """
     run, info = SalvagedRun(source.path), RunInfo()
     for name, error in stopped_in(run.path).items():
-        run.damage[name] = f"{name} is incomplete: {error_text(error)}"
+        run.damage[name] = describe_stopped(name, error)
     with salvaging(run, run.file(RUN_JSON), RunDirectoryError):
         info = read_run_info(run)
     if not info and any(run.file(name).exists() for name in _SIGNS_OF_A_RUN):

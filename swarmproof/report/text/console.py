@@ -1,7 +1,6 @@
 """The console summary of a run. A terminal adds only colour, so it shows the same text as a CI log."""
 
 import sys
-from dataclasses import replace
 from functools import partial
 
 from rich.console import Console
@@ -38,7 +37,6 @@ from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.ledgers import ledger_lines
 from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.metrics import metric_lines
-from swarmproof.report.topics.next_steps import with_log_path
 from swarmproof.report.topics.remarks import bad_hops
 from swarmproof.report.topics.table import console_table
 from swarmproof.report.wording import encodable, fault_summary
@@ -99,7 +97,6 @@ def answer_lines(contents: Contents, *, with_report: bool = True) -> list[Line]:
         str(page) if page.exists() else f"not written; see `swarmproof report {system.quote(str(contents.run.path))}`"
     )
     summary = summary_of(contents)
-    summary = replace(summary, next_steps=tuple(with_log_path(step, contents) for step in summary.next_steps))
     if not wants_details():
         summary = summary.reworded(partial(with_short_names, names=contents.request_names))
     return _printable(summary_lines(summary, report if with_report else "", is_complete=wants_details()))

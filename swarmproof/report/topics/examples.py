@@ -84,7 +84,7 @@ def _without_passing_redirects(
 
 def _title(example: Example) -> str:
     title = example.operation if example.is_exception else f"{example.operation} {example.exchange.status}".strip()
-    return f"{title}, after the heal" if example.is_after_heal else title
+    return f"{title}, after the fault" if example.is_after_heal else title
 
 
 def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[str, Any]:
@@ -93,7 +93,7 @@ def _example_view(example: Example, logs: ExampleLogs, start_ns: int) -> dict[st
         when += f" ({datetime.fromtimestamp(example.time, UTC):%H:%M:%S} UTC)"
     facts = [
         ("time", f"{when}, after {duration(example.took_ns / NS_PER_US)}" if example.took_ns else when),
-        ("after the heal of" if example.is_after_heal else "during", example.fault),
+        ("after the end of" if example.is_after_heal else "during", example.fault),
         ("preceding request" if example.is_exception else "request", exchange.request),
         ("status", exchange.status),
         ("exception" if example.is_exception else "error", exchange.error),

@@ -72,6 +72,11 @@ def classes_with_long_think_time(contents: Contents) -> list[str]:
     return [row.name for row in working if 0 < row.recorded.in_first_think_time == row.recorded.tasks.total()]
 
 
+def failed_tasks(contents: Contents) -> int:
+    """Count the tasks that failed, or the visits if those are more."""
+    return sum(max(row.task_ends.failed, row.recorded.failed_visits.total()) for row in _account(contents)[0])
+
+
 def often_cut_tasks(contents: Contents) -> list[str]:
     """Return the tasks that `--stop-timeout` would let finish. One that never completed may be an endless loop."""
     return [

@@ -1,14 +1,15 @@
 """Completes next steps with what a check does not know: the way of running, the run's arguments, and a log's path."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from pathlib import Path
 from typing import Final
 
-from swarmproof.core.message import SEE_EXAMPLES, SEE_REQUESTS
+from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG
 from swarmproof.core.portable.text import shell_command
-from swarmproof.core.redaction import redact
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.spelling import spell_options
+from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.questions import LIMITS, RECOVERY
 from swarmproof.records.run.invocation import Way
 from swarmproof.report.contents import Contents
@@ -19,17 +20,21 @@ from swarmproof.report.topics.waiting import waiting_of
 _COMMAND: Final = re.compile(r"`swarmproof (try|explore|check)(?=`| --repeat )")
 #: The keys and tables of a plan that advice names, and for which there is no option.
 PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bslowdown_factor\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
+#: The folders of Locust's processes begin like this.
+_GENERATOR: Final = "locust"
+_LOGS_NAMED: Final = 5
 
 
 def completed(step: str, contents: Contents) -> str:
     """Return a step that can be followed as it is written, in the way of running that made the run."""
+    concerned = _concerned(step, contents)
     if SEE_EXAMPLES in step and not contents.failure_examples:
         step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
     if not _has_plan_file(contents):
         step = step.replace("`claims`", "--claims")
         if key := PLAN_KEY.search(step):
             step += f" ({key[0]} needs a plan file{_how_to_get_plan(contents)})"
-    step = spell_options(step, contents.info)
+    step = _with_log_paths(spell_options(step, contents.info), concerned, contents)
     return _COMMAND.sub(lambda found: f"{found[0]} {shell_command(_arguments(found[1], contents))}", step)
 
 
@@ -59,23 +64,50 @@ def _how_to_get_plan(contents: Contents) -> str:
     return ""
 
 
-def with_log_path(step: str, contents: Contents) -> str:
-    """The step is unchanged if the run has no log of a service."""
-    folder, decision = contents.run.nodes_dir, contents.result.decision
-    stored = {log.parent.name for log in folder.glob("*/log")}
-    names = stored & {member.name for target in contents.info.targets for member in target.members}
-    if not (names and decision and "log" in step):
+def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
+    """Replace the words for a log with its path. They stay if the run has no such log."""
+    if "log" not in step:
         return step
-    findings = [finding for answer in decision.answers.values() for finding in answer.findings]
-    findings = [finding for finding in findings if redact(completed(finding.next_step, contents)) == step]
-    chosen = names & {finding.subject for finding in findings} or names & _members_with_waits(findings, contents)
-    name, *others = sorted(chosen or names)
-    if others:
-        name = "*" if chosen in (set(), stored) else f"{{{','.join([name, *others])}}}"
-    path = str(folder / name / "log")
-    for placeholder in ("nodes/NAME/log", "the server's log", "the application's log"):
-        step = step.replace(placeholder, path)
-    return step if others else step.replace(f"the log of {name} ", f"{path} ")
+    folder = contents.run.nodes_dir
+    sizes = {log.parent.name: log.stat().st_size for log in folder.glob("*/log") if log.is_file()}
+    members = sizes.keys() & {member.name for target in contents.info.targets for member in target.members}
+    concerned = members & concerned or members
+    step = step.replace("nodes/NAME/log", SERVER_LOG)  # in the verdicts of releases up to 0.5.0
+    if sizes:
+        step = step.replace(RUN_LOGS, f"the logs in {folder}")
+    if of_generator := [name for name in sizes.keys() - members if name.startswith(_GENERATOR)]:
+        step = step.replace(GENERATOR_LOG, _paths(folder, of_generator))
+    written = [name for name in concerned if sizes[name]]
+    for words in (SERVER_LOG, "the application's log", *(f"the log of {name}" for name in concerned)):
+        if written:
+            step = re.sub(rf"{re.escape(words)}(?![\w-])", lambda _: _paths(folder, written), step)
+        elif concerned:
+            step = step.replace(words, _own_logs(concerned))
+    return step
+
+
+def _own_logs(names: Collection[str]) -> str:
+    """A service that prints nothing may write a log elsewhere."""
+    if len(names) > 1:
+        return "the services' own log files (they printed nothing)"
+    return f"{min(names)}'s own log file (it printed nothing)"
+
+
+def _paths(folder: Path, names: Collection[str]) -> str:
+    """A shell expands the braces."""
+    if len(names) > _LOGS_NAMED:
+        return f"the logs in {folder}"
+    listed = ",".join(sorted(names))
+    return str(folder / (f"{{{listed}}}" if len(names) > 1 else listed) / "log")
+
+
+def _concerned(step: str, contents: Contents) -> set[str]:
+    """Return the processes that the findings with this step are about."""
+    answers = contents.result.decision.answers.values() if contents.result.decision else ()
+    steps = ((found, found.next_step or kind_of(found.kind).remedy) for answer in answers for found in answer.findings)
+    findings = [found for found, its_step in steps if "log" in its_step and its_step in step]
+    members = {member.name for target in contents.info.targets for member in target.members}
+    return members & {found.subject for found in findings} or _members_with_waits(findings, contents)
 
 
 def _members_with_waits(findings: Sequence[Finding], contents: Contents) -> set[str]:

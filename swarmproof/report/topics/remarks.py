@@ -27,6 +27,8 @@ from swarmproof.report.topics.failures import (
 )
 from swarmproof.report.topics.load_account import classes_with_long_think_time
 
+#: So many findings of one kind are printed.
+_ALIKE: Final = 3
 #: A test of many resources has several for each.
 _UNCHECKED_NAMED: Final = 5
 
@@ -71,7 +73,10 @@ def _by_kind(findings: Sequence[Finding]) -> list[str]:
     kinds: dict[tuple[str, str], list[str]] = defaultdict(list)
     for finding in findings:
         kinds[finding.kind, finding.effect].append(redact(finding.sentence))
-    return [first + and_more(len(rest), before="; ", after=" like it (--details)") for first, *rest in kinds.values()]
+    return [
+        "; ".join(sentences[:_ALIKE]) + and_more(len(sentences) - _ALIKE, before="; ", after=" like these (--details)")
+        for sentences in kinds.values()
+    ]
 
 
 def _left_behind(contents: Contents) -> str:
@@ -155,9 +160,11 @@ def _notes(contents: Contents, result: Result) -> Iterator[str]:
         if check.verdict == NOT_CLAIMED and check.brief:
             yield f"{check.brief}, which the claim allows"
     explained = [ruling for ruling in result.rulings if ruling.is_listed and ruling.explained_by]
-    for ruling in explained[:1]:
-        more = and_more(len(explained) - 1, before="; ", after=" (--details)")
-        yield f"{ruling.sentence}, explained by {ruling.explained_by}{more}"
+    texts = defaultdict[str, list[str]](list)
+    for ruling in explained:
+        texts[ruling.kind].append(f"{ruling.sentence}, explained by {ruling.explained_by}")
+    for first, *rest in texts.values():
+        yield first + and_more(len(rest), before="; ", after=" like it (--details)")
     if names := classes_with_long_think_time(contents):
         yield f"no user of {name_some(names)} began a second task, because the think time outlasted the run"
     yield from contents.warnings

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import see_failures
+from swarmproof.core.message import SEE_EXAMPLES, SERVER_LOG, see_failures
 from swarmproof.core.portable import system
 from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
@@ -23,9 +23,10 @@ from swarmproof.report.changes.sentences import most_slowed, slowdown_text
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import Row
 from swarmproof.report.contents import Contents
+from swarmproof.report.numbers import some
 from swarmproof.report.topics.generator import was_often_late
 from swarmproof.report.topics.ledgers import backlogs_of
-from swarmproof.report.topics.load_account import classes_with_long_think_time, often_cut_tasks
+from swarmproof.report.topics.load_account import classes_with_long_think_time, failed_tasks, often_cut_tasks
 from swarmproof.report.topics.recovery import injected, recovery_time
 
 #: A suggested limit leaves room for the differences between runs.
@@ -80,27 +81,36 @@ def _for_observation(finding: Finding) -> str:
     if step := finding.next_step or kind.remedy:
         return step
     if kind.tolerances:
-        return f"find the cause, or add --tolerate {kind.tolerances[0]} if that is expected"
-    return "find the cause if that is unexpected; it does not fail the run"
+        return f"that does not fail the run; if it is expected, add --tolerate {kind.tolerances[0]}"
+    return "that does not fail the run; the report (Checks) lists all that was observed"
 
 
 def _for_failures(contents: Contents) -> str:
     """A fault explains failures and an outage, but only a threshold says that they are acceptable."""
     if failed := failures_of(contents.latency.listeners):
-        return f"see why {name_some(list(failed), 2)} failed in test_start or test_stop, unless that is expected"
+        return f"look up {name_some(list(failed), 2)}, which failed in test_start or test_stop, in {SERVER_LOG}"
     total, after_s = contents.latency.summary(), recovery_time(contents).after_s
     if not injected(contents) or not (total.failed or total.unknown or after_s):
-        return _for_slowdown(contents) or "nothing to fix"
+        return _for_slowdown(contents) or _for_accepted_failures(contents)
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
     if any(
         limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") and limit.phase in (None, DURING) for limit in limits
     ):
-        return _for_slowdown(contents) or "nothing to fix within your limits"
+        return _for_slowdown(contents) or _for_accepted_failures(contents)
     caught_up_s = [backlog.caught_up_s or 0.0 for backlog in backlogs_of(contents.stored)]
     if after_s and math.isfinite(limit_s := _MARGIN * max([after_s, *caught_up_s])):
         return f"to fail on a longer outage, add --threshold {system.quote(f'recovery < {math.ceil(limit_s)}s')}"
     limit = f"{'fail' if total.failed else 'unknown'}_ratio < 1%"
     return f"to limit such requests, add --threshold {system.quote(limit)}"
+
+
+def _for_accepted_failures(contents: Contents) -> str:
+    """Limits or tolerances have let these pass, which does not make them right."""
+    if contents.latency.summary().failed or contents.info.load.errors:
+        return f"the failures did not fail the run; {SEE_EXAMPLES}"
+    if tasks := failed_tasks(contents):
+        return f"the failures did not fail the run; see the {some(tasks, 'failed task')} in the report (Load)"
+    return "nothing to fix"
 
 
 def _for_slowdown(contents: Contents) -> str:
@@ -111,7 +121,7 @@ def _for_slowdown(contents: Contents) -> str:
     text, before = slowdown_text(row, change), row.phases[BEFORE]
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
     if any(_covers(limit, row, change, contents) for limit in limits):
-        return f"nothing to fix within your limits, although {text}"
+        return f"no limit was missed, although {text}"
     metric, usual_us = ("p50", before.p50_us) if change.measure is Measure.MEDIAN else ("max", before.max_us)
     later = row.phases[change.phase]
     later_us = later.p50_us if change.measure is Measure.MEDIAN else later.max_us

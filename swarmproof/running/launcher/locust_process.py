@@ -9,6 +9,7 @@ import math
 import os
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final, cast
@@ -39,9 +40,12 @@ from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
 from swarmproof.load.fleet.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
 from swarmproof.load.locust_adapter.runtime import optimizations
 from swarmproof.load.own_options import PREFIX
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR
+from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run.setup_status import SetupStatus
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
+from swarmproof.records.storage.appending import describe_stopped, stopped_in
 from swarmproof.running.launcher.last_words import last_words, why_not_loaded
 from swarmproof.running.launcher.remote_workers import RemoteJob, RemoteWorker
 from swarmproof.running.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
@@ -385,6 +389,16 @@ class LocustFleet:
             return {}
         return found
 
+    def _known_cause(self) -> str:
+        """Return the recorded error that made Locust exit with an error code, or ""."""
+        if (self.commander.exit_code or 0) < 0:  # a signal
+            return ""
+        for name, error in stopped_in(self._run.path).items():
+            return describe_stopped(name, error)
+        with suppress(OSError):
+            return next((found.text for found in read_observations(self._run) if found.kind == INTERNAL_ERROR), "")
+        return ""
+
     def problem(self) -> str | None:
         """Return a message if Locust or a worker crashed or could not reach the targets, and otherwise None."""
         load = read_run_info(self._run).load
@@ -395,7 +409,7 @@ class LocustFleet:
         # A locustfile may set the exit code. It is 2 when a listener raises, which the check "user code" reports.
         chosen = load.chosen_exit_code or (2 if load.user_errors else None)
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
-            return f"Locust {self.commander.describe_end()}; {self.last_words()}"
+            return self._known_cause() or f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers and not read_run_info(self._run).tolerates_lost_workers:
             reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
             return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost{reasons}"

@@ -61,7 +61,7 @@ def test_responses_of_others_are_valid_by_their_own_rules_and_said_to_be(tmp_pat
     recorder.record("GET /", NOW, NOW, NOW + S, FAILED)
     check = judge(a_run(tmp_path, recorder, evidence)).check("protocol")
     assert (check.verdict, check.evidence["replies_checked"]) == ("valid", 0)
-    assert check.reason.startswith("20 responses passed their clients' checks; 1 request failed")
+    assert check.reason.startswith("20 requests succeeded; 1 request failed")
 
 
 def test_wrong_replies_are_told_of_all_replies(tmp_path: Path) -> None:

@@ -266,7 +266,13 @@ def test_capacity_takes_limits_on_numbers() -> None:
 
 @pytest.mark.parametrize(
     ("text", "value", "shown"),
-    [("max{x} <= 100000", 100004, "100004"), ("p5{x} >= 1", 0.99996, "0.99996"), ("p99 < 5ms", 0.0123456, "12.35ms")],
+    [
+        ("max{x} <= 100000", 100004, "100004"),
+        ("p5{x} >= 1", 0.99996, "0.99996"),
+        ("p99 < 5ms", 0.0123456, "12.3 ms"),
+        ("p99 < 1s", 1.0004, "1.0004 s"),
+        ("p95 < 800ms", 1.81, "1.81 s"),
+    ],
 )
 def test_rounding_does_not_hide_a_miss(text: str, value: float, shown: str) -> None:
     assert f" {shown}," in limit(text).show(value)

@@ -10,6 +10,7 @@ from swarmproof.judge import judge, judge_file
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.kinds.table import KINDS
 from swarmproof.judge.observations.tolerances import parse_tolerance, tolerance_names
+from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.measurements.evidence import KINDS_KEPT, Evidence
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.faults import append_fault
@@ -95,7 +96,7 @@ def test_failed_requests_are_no_clean_pass_unless_the_user_allowed_them(tmp_path
 @pytest.mark.parametrize(("facts", "says_so"), [({}, True), ({"thresholds": {"p99": "< 1s"}}, False)])
 def test_the_headline_says_when_nothing_was_claimed(tmp_path, facts, says_so):
     reason = judge(with_failures(tmp_path, 0, **facts)).summary
-    assert ("nothing was claimed" in reason.partition("; ")[0]) == says_so
+    assert (NOTHING_CLAIMED in reason.partition("; ")[0]) == says_so
 
 
 def test_an_export_keeps_the_observations(tmp_path):

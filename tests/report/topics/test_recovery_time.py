@@ -94,7 +94,7 @@ def test_every_output_has_the_time_that_the_limit_judges(tmp_path, monkeypatch, 
         slowest.after_s == limit.measured == float(contents.outages[0]["recovery_s"]) == pytest.approx(true_s, abs=0.1)
     )
     assert (slowest.imprecision, slowest.name) == cause
-    assert f"is {round(limit.measured, 2):g}s" in limit.message.text
+    assert f"is {limit.measured:.2f} s" in limit.message.text
     console = " ".join(line for _, line in answer_lines(contents))
     for text in console, page_text(contents), run_markdown(contents), render_junit(contents):
         assert set(re.findall(r"(?:again|back)\s+within\s+([\d.]+)", text)) == {f"{limit.measured:.2f}"}

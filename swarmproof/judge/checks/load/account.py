@@ -301,7 +301,8 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     if not (active := [user_class for user_class in classes if user_class.recorded.started]):
         return ""
     users = peak_users(row for row in classes if not row.has_load)
-    users = min(users, load.target_users or users)  # while users move between workers, some are counted twice
+    if workers:  # while users move between workers, some are counted twice
+        users = min(users, load.target_users or users)
     users += sum(row.asked for row in classes if row.has_load)
     working = sum(min(row.asked, row.active) for row in classes)
     has_visits = any(user_class.recorded.visits for user_class in active)  # each visit has a new user

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import SEE_EXAMPLES
+from swarmproof.core.message import SEE_EXAMPLES, SERVER_LOG
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
@@ -27,7 +27,7 @@ def observations_of_connections(latency: LatencyStore) -> Iterator[Observation]:
         for cause, _ in drop_counts(account.connections):
             code, text = str(cause.code or ""), redact(f"a connection of {name} was dropped: {cause}")
             tolerance = system.quote(f"drops{{{code}}}") if code else "drops"
-            step = f"see in the server's log why it ended them; if that is expected, add --tolerate {tolerance}"
+            step = f"look up those connections in {SERVER_LOG}; if that is expected, add --tolerate {tolerance}"
             for second, count in account.connections.drops[cause].items():
                 yield Observation(kind, code, text, second * NS_PER_S, count=count, next_step=step)
         if name in holding:

@@ -7,7 +7,7 @@ from textwrap import shorten
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, SEE_REQUESTS, TRY
+from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, TRY
 from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
@@ -142,7 +142,7 @@ class FailedLoad:
                 yield Observation(FAILED_WORKER, worker.name, text)
             elif has_hung and worker.held and not worker.counted and worker.name not in load.lost_workers:
                 text = f"the worker {worker.name} got no reply to its {plural(worker.held, 'request')}"
-                yield Observation(FEWER_USERS, worker.name, text, next_step="check its route to the host")
+                yield Observation(FEWER_USERS, worker.name, text, next_step=f"run {TRY} on its machine")
 
     def _if_overloaded(self, names: Sequence[str]) -> str:
         return LOWER_LOAD if is_overloaded(self._latency, names) else ""
@@ -266,7 +266,7 @@ class FailedLoad:
         if self._only_waited(names):
             return (
                 f"if {name_some(subjects, 2)} is meant to wait, as a long poll is, run longer than it waits or add "
-                f"{tolerances}; otherwise see in the server's log why {self._failing_hop(names) or 'it'} hangs"
+                f"{tolerances}; otherwise look up {self._failing_hop(names) or 'it'} in {SERVER_LOG}"
             )
         if all(map(is_folded, subjects)):
             return f"{ADVICE}; if these failures are expected, add {tolerances}"

@@ -4,7 +4,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
-from swarmproof.core.message import TRY
+from swarmproof.core.message import SERVER_LOG, TRY
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.load.routes import REPEATED
 from swarmproof.judge.kinds import LOST_PAGE, UNREACHED_PAGE
@@ -59,7 +59,7 @@ def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -
         is_clear = count >= REPEATED and share**in_a_row * sessions[route] < BY_CHANCE
         if is_clear and route not in found and is_suspect(route, destination):
             lost[route] = rows
-    step = f"check whether the users' sessions expire; if it is intended, add {tolerate_options('redirects', lost)}"
+    step = f"look up the first redirect in {SERVER_LOG}; if it is intended, add {tolerate_options('redirects', lost)}"
     for route, rows in lost.items():
         users, total = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))
         text = f"{users} no longer reached {route}: the last {total} requests were redirected to {rows[0].destination}"

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
-from swarmproof.core.message import Message
+from swarmproof.core.message import SERVER_LOG, Message
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.generator import is_backlog
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
@@ -22,11 +22,12 @@ from swarmproof.judge.kinds import (
     USER_LIMIT,
 )
 from swarmproof.judge.outages.detection import RELAPSE_S, only_slows
-from swarmproof.judge.verdict import grouped, plural
+from swarmproof.judge.verdict import grouped, lasting, plural
 from swarmproof.records.loads.demand import arrivals_until, last_change_s, peak_rate
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import LoadGroup
-from swarmproof.records.measurements.latency import Abandoned
+from swarmproof.records.measurements.histogram import merge
+from swarmproof.records.measurements.latency import SERVICE, Abandoned
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.load_kinds import EARLY_END
@@ -125,6 +126,9 @@ class _Schedule:
             text = f"{self._who} reached its limit of {plural(group.max_users, 'user')}"
             waits = f"{self._part(outcome.waited_at_limit)} waited for one, which counts in their first response times"
             text += f", and {' and '.join(missed) or waits}"
+            if self._case.latency and self._account.requests:
+                times = merge([self._case.latency.histogram(name, SERVICE) for name in self._account.requests])
+                text += f"; the server's replies took {lasting(times.sum_us * 1000 // max(times.total, 1))} on average"
             yield self._observe(MISSED_ARRIVALS if missed else USER_LIMIT, text, self._advice_on_limit())
         elif missed and (outcome.dropped or not self._load.ended_without_workers):  # that is reported as the cause
             step = advice_on_processes(size_load(self._load, self._case.latency), self._case.info)
@@ -166,7 +170,8 @@ class _Schedule:
             is_missing = self._is_much(cut) or (group.iterations and not self._load.lost_workers)
             step = f"if the tasks are meant to take longer, {longer}, {_OR_TOLERATE}"
             if wait := self._longest_wait():
-                step = f"see in the server's log why {wait.name} was still waiting after {wait.waited_s:.1f} s; {step}"
+                text = f"the server had not answered {wait.name} after {wait.waited_s:.1f} s; {text}"
+                step = f"look up {wait.name} in {SERVER_LOG}; {step}"
             yield self._observe(UNFINISHED_WORK if is_missing else CUT_TASKS, text, step)
 
     def _longest_wait(self) -> Abandoned | None:

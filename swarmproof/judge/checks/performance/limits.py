@@ -12,6 +12,7 @@ Left of the sign stands what is measured, right of it the limit. `Plan.threshold
 as a table of these two parts (`limit_table`), which every release reads in full.
 """
 
+import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -20,7 +21,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.limit_names import find_metric, name_note
+from swarmproof.judge.wording import lasting
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.measurements.latency import LatencyStore
 
@@ -149,13 +152,22 @@ class Limit:
         )
 
     def in_unit(self, measured: float) -> str:
-        """Return four digits in the limit's unit, or as many as show on which side of the limit the value is."""
+        """Return a time as all others are written, and otherwise four digits in the limit's unit.
+
+        There are more digits if they are needed to show on which side of the limit the value is.
+        """
+        if self.unit in UNITS_S and self.metric not in NOT_TIMES and 1e-6 <= measured < math.inf:
+            time = f"{measured:.2f} s" if self.metric == RECOVERY else lasting(round(measured * NS_PER_S))
+            digits, unit = time.split()
+            rounded = round(float(digits) * UNITS_S[unit], 9)
+            if rounded != round(self.value, 9) and self.holds(rounded) == self.holds(measured):
+                return time
         number, bound = (float(f"{one / _UNITS[self.unit]:.15g}") for one in (measured, self.value))
         candidates = (float(f"{number:.{digits}g}") for digits in range(4, 16))
         shown = next(
             (one for one in candidates if (one < bound, one > bound) == (number < bound, number > bound)), number
         )
-        return f"{shown:.15g}{self.unit or ''}"
+        return f"{shown:.15g}{' ' * (self.unit in UNITS_S)}{self.unit or ''}"
 
     def __str__(self) -> str:
         return f"{self.left} {self.right}"

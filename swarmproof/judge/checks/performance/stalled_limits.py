@@ -112,11 +112,13 @@ def why_stalls_may_explain(
     """Return why a limit that `measured` misses is undecided; None if it would have been missed anyway."""
     limit, stalls, load = samples.limit, samples.store.evidence.stalls, samples.store.span()
     if measured is None:
-        text = "no request ended in that period, in which the generator stalled"
+        text = "no request ended in that period, in which the load generator stalled"
         is_explained = bool(limit.phase) and any(stalls.long(*stretch) for stretch in samples.stretches)
     else:
         longest_s = max((stall.longest_s for stall in stalls.within(load.begin_s, math.inf)), default=0.0)
-        text = f"it is {limit.in_unit(measured)}, but a stall of the generator ({longest_s:.2f} s) could explain that"
+        text = (
+            f"it is {limit.in_unit(measured)}, but a stall of the load generator ({longest_s:.2f} s) could explain that"
+        )
         best = figure(estimate) if longest_s and (estimate := without_stalls(samples)) else None
         is_explained = best is not None and limit.holds(best)
     return Message(text, REPEAT_WITHOUT_STALLS) if is_explained else None

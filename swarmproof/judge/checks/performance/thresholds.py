@@ -8,12 +8,14 @@ A locustfile may have limits of its own: Locust's way to tell is `environment.pr
 """
 
 import math
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
-from swarmproof.core.message import LOWER_LOAD, Message, see_failures
+from swarmproof.core.message import LOWER_LOAD, SERVER_LOG, Message, see_failures
+from swarmproof.core.units import US_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits, selectors
@@ -33,6 +35,7 @@ from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
@@ -63,6 +66,9 @@ def assess(case: "Case") -> Assessment:
             elif throttled and not result.message.next_step:
                 message = Message(result.message.sentence, throttled.next_step, details=result.message.text)
                 result = result._replace(message=message)
+            elif result.holds is False and not result.message.next_step and result.measured is not None:
+                step = _step_for_slow_requests(store, limit, result)
+                result = result._replace(message=replace(result.message, next_step=step, details=result.message.text))
             results.append((f"{left.strip()} {right}", result))
             of_recovery += [result] if limit.metric == RECOVERY else []
             notes.append("" if limit.metric == MEMORY else names.name_note(store, limit.operation))
@@ -91,9 +97,10 @@ def assess(case: "Case") -> Assessment:
     if missed or aborts:
         counted = f"{len(missed) or 1} of {len(rows)} thresholds failed"
         # An abort is no further miss, so only the details have both.
-        finding = replace(summarize(missed or aborts), details=f"{counted}: {summarize(missed + aborts).details}")
+        finding = replace((missed or aborts)[0], details=f"{counted}: {summarize(missed + aborts).details}")
     elif failed:
-        finding = summarize([Finding.from_message(kind, UNKNOWN, result.message) for result in failed])
+        undecided = [Finding.from_message(kind, UNKNOWN, result.message) for result in failed]
+        finding = replace(undecided[0], details=summarize(undecided).details)
     else:
         finding = Finding.of(
             NAME, VALID, f"{len(rows)} of {len(rows)} thresholds passed{''.join(dict.fromkeys(notes))}"
@@ -228,11 +235,24 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
     return Result(measured, True, Message(text), why_weak(samples, whole), outnumbered_waits(case, samples))
 
 
+def _step_for_slow_requests(store: LatencyStore, limit: Limit, result: Result) -> str:
+    """Name the request to look at; "" unless the limit is on the response times of requests."""
+    if not limit.bounds_waits or (limit.operation and names.find_metric(store, limit.operation)):
+        return ""
+    covered = selectors.covered_requests(store, [limit.operation])
+    slow = [name for name in store.operations() if not covered.isdisjoint((name, None))]
+    slow = [name for name in slow if store.evidence.role_of(name) is Role.REQUEST]
+    beyond = Counter({name: store.measured().histogram(name).above(limit.value * US_PER_S).total for name in slow})
+    if not (name := next(iter(result.requests or [name for name, _ in (+beyond).most_common(1)]), "")):
+        return ""
+    return f"see in the report's timeline when {name} was slow, and look up those requests in {SERVER_LOG}"
+
+
 def _step_for_failures(case: "Case", samples: Samples, share: float) -> str:
     from swarmproof.judge.outages.reconnects import is_overloaded  # Locust does not need it
 
     if case.latency and names.is_only_of_listeners(case.latency, samples.request):
-        return f"see in the server's log why {samples.request} failed in test_start or test_stop"
+        return f"look up {samples.request}, which failed in test_start or test_stop, in {SERVER_LOG}"
     if is_overloaded(samples.store, [samples.request] if samples.request else samples.store.operations()):
         return LOWER_LOAD
     return see_failures(share, has_faults=bool(case.faults))

@@ -19,6 +19,7 @@ from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
 from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.tags import unknown_tags
+from swarmproof.load.locust_adapter.task_lists import why_task_hides_method
 from swarmproof.load.own_options import own_option
 
 if TYPE_CHECKING:
@@ -34,6 +35,8 @@ def refuse_idle_options(environment: Environment, **_: Any) -> None:
         return
     if unused := why_load_is_unused(available_classes(environment).values()):
         raise SystemExit(f"{ERROR_PREFIX}{unused}")
+    if hidden := next(filter(None, map(why_task_hides_method, environment.user_classes)), ""):
+        raise SystemExit(f"{ERROR_PREFIX}{hidden}")
     if parsed.headless and (why := why_selector_is_unmatched(environment, own_option(parsed, "threshold") or "")):
         raise SystemExit(f"{ERROR_PREFIX}{why}")
     for sentence in idle_options(environment):

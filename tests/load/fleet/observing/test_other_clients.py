@@ -197,5 +197,5 @@ def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(c
         )
         done = swarmproof("run", "plan.toml", directory=tmp_path)
     assert_exit(done, 4 if code else 0)
-    assert "responses passed their clients' checks" in done.stdout
+    assert "requests succeeded" in done.stdout
     assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)
