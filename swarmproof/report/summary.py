@@ -154,7 +154,8 @@ class _Writer:
         reason = self._why_valid() if result.exit_code == EXIT_VALID else self._state(decision.problems[0])
         if death := result.fatal_exit:  # its sentence ends with a line of the log, which need not be the cause
             names = dict.fromkeys(found.subject for found in death.consequences if found.kind == death.kind)
-            reason = f"{name_some(list(names))} died without a fault, which ended the test" if names else reason
+            labels = list(map(self._contents.info.node_label, names))
+            reason = f"{name_some(labels)} died without a fault, which ended the test" if names else reason
         clients, lost = self._clients(), self._lost()
         recovery = "; ".join(
             filter(None, [self._recovery(), caught_up_text(self._stored), elections_text(self._contents)])

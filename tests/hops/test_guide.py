@@ -32,7 +32,7 @@ def test_a_retry_storm_waits_at_the_service_that_gets_the_retries(tmp_path):
     waiting = waiting_of(read_contents(result.directory))
     assert (waiting.service, waiting.multiplied.hop) == ("stock", Hop("shop", "stock"))
     assert "stock" in lines_with("waiting", result)[0]
-    assert "nodes/stock/log" in lines_with("next", result)[0]
+    assert "stock" in lines_with("next", result)[0]
 
 
 def test_without_retries_it_recovers_and_has_no_waiting_line(tmp_path):

@@ -121,7 +121,7 @@ def test_what_no_user_can_issue_in_time_is_dropped_counted_and_told(tmp_path: Pa
     assert 0 < last["dropped"] <= load["dropped"]
     verdict = judge(result.run, write=False).check("generator")
     assert verdict.verdict == "unknown"
-    assert f"dropped {load['dropped']} arrivals" in verdict.reason
+    assert verdict.evidence["dropped"] == load["dropped"]
 
 
 @pytest.mark.extended

@@ -18,7 +18,12 @@ from locust.exception import StopUser
 
 import swarmproof
 from swarmproof.load.feeds.errors import FeedUsedUp
-from swarmproof.load.locust_adapter.task_lists import why_endless, why_no_visits, why_unschedulable
+from swarmproof.load.locust_adapter.task_lists import (
+    why_endless,
+    why_no_visits,
+    why_task_hides_method,
+    why_unschedulable,
+)
 from swarmproof.load.locust_adapter.task_starts import schedule_tasks, take_lateness_ns
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, set_task_set
 from swarmproof.load.locust_adapter.visits.slots import new_user
@@ -280,3 +285,14 @@ def test_a_rate_of_requests_learns_which_waits_are_within_a_task() -> None:
 
     user = start(sequence(A, lambda steps: steps.wait()), is_fresh=False, pace=Turns(), wait_time=lambda _: 0)
     assert finish(user) == "(<[a++>-<a++>])"
+
+
+@pytest.mark.parametrize(
+    ("name", "is_task", "is_refused"),
+    [("start", True, True), ("stop", True, True), ("start", False, False), ("begin", True, False)],
+)
+def test_a_task_must_not_replace_a_method_of_locust(name: str, is_task: bool, is_refused: bool) -> None:
+    def method(self: User) -> None: ...
+
+    user_class = type("Shop", (User,), {name: method, "tasks": [method] * is_task})
+    assert bool(why_task_hides_method(user_class)) == is_refused

@@ -131,12 +131,12 @@ class Limit:
         """The one of several that is nearest to missing the limit, or furthest beyond it."""
         return max(measured) if self.is_upper else min(measured)
 
-    def show(self, measured: float, store: LatencyStore | None = None) -> str:
-        """Describe the measured value beside the limit. `store` shows what its name refers to."""
+    def show(self, measured: float, store: LatencyStore | None = None, *, remark: str = "") -> str:
+        """Describe the measured value, with its `remark`, beside the limit. `store` shows what its name refers to."""
         is_time = self.metric not in NOT_TIMES and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
         note = name_note(store, self.operation) if store else ""
-        return f"{self.left} is {self.in_unit(measured)}, the limit is {self.right}{seconds}{note}"
+        return f"{self.left} is {self.in_unit(measured)}{remark}, the limit is {self.right}{seconds}{note}"
 
     def explain_direction(self, measured: float) -> str:
         """Return the next step if a rate was too high, or a time or ratio too low, and otherwise "".

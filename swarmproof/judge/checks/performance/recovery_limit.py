@@ -26,7 +26,7 @@ def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None
         slow = next((Message(found.sentence, found.next_step) for found in slowdown_findings(case)), None)
         why_inexact = unserved or slow or stall_in_recovery(case) or Message("no request shows more")
         return Result.unknown(limit, why_inexact.with_prefix(f"it took {took} s, and "), at_most_s)
-    text = (limit.left if at_most_s is None else limit.show(_as_reported(limit, at_most_s))) + remark
+    text = limit.left + remark if at_most_s is None else limit.show(_as_reported(limit, at_most_s), remark=remark)
     if not holds:
         return Result(at_most_s, False, Message(text))
     named = {tolerance.subject for tolerance in Accounting(case).tolerances if tolerance.subject}
