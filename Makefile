@@ -17,7 +17,7 @@ JOBS ?= 3
 # Offline tests of the codecs, records, plans and checkers.
 QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protocols records)
 
-# The long trials of `make soak`. CONTRIBUTING.md describes them.
+# The long trials of `make soak`. docs/project/testing.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy planted clauses
 
 .PHONY: setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help

@@ -551,6 +551,7 @@ ELSEWHERE = {
     "test_the_restart_cuts_answers_and_the_limits_hold",
     "make release-check": "runs this test; tests/project/test_release.py runs it with other jobs",
     "swarmproof new plan": "needs Compose; tests/systems/compose/test_fault_runs.py",
+    "make test-changed": "minutes; tests/project/test_covering.py tests its choice",
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
     "pip install ./swarmproof": "downloads; .ci/fresh-install does it",
