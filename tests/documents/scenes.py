@@ -223,7 +223,7 @@ SCENES = {
             ),
             Step("", "swarmproof run basket.py --host tcp://127.0.0.1:6379 -u 5 -t 2s", ("kv append", "verdict VALID")),
             Step(
-                'swarmproof run store --host postgres://app:secret@n1,n2,n3/orders --claims "no lost writes"',
+                "",
                 'swarmproof run store --host redis://127.0.0.1:6379 -u 5 -t 2s --claims "no lost writes"',
                 ("(claim: no lost writes)",),
             ),
@@ -423,11 +423,10 @@ SCENES = {
     "readme": Scene(
         "README.md",
         (
-            Step(
-                "swarmproof run failover.toml",
-                "sed -i 's/10s/2s/; s/5s/200ms/' failover.toml && swarmproof run failover.toml -t 6s --rate 300",
-                ("kv append", "verdict VALID", "was killed by SIGKILL"),
-            ),
+            Step('swarmproof new plan customers.py --command "python examples/orders/app.py {port} {data}"'),
+            Step("swarmproof run plan.toml", says=("verdict INVALID",), code=1),
+            Step("", r"sed 's/log.write.*/&\n    log.flush()/' examples/orders/app.py > fixed.py"),
+            Step("", "sed -i 's,examples/orders/app.py,fixed.py,' plan.toml && swarmproof run plan.toml"),
         ),
     ),
 }
@@ -550,7 +549,6 @@ ELSEWHERE = {
     "swarmproof run examples/chat/plan.toml": "20 s: tests/examples/test_chat.py::"
     "test_the_restart_cuts_answers_and_the_limits_hold",
     "make release-check": "runs this test; tests/project/test_release.py runs it with other jobs",
-    "swarmproof new plan": "needs Compose; tests/systems/compose/test_fault_runs.py",
     "make test-changed": "minutes; tests/project/test_covering.py tests its choice",
     "make quick": "a subset of this suite",
     "make test": "is what runs this test",
@@ -558,7 +556,6 @@ ELSEWHERE = {
     'pip install "git+$URL"': "downloads; .ci/fresh-install does it",
     "pip install './swarmproof[stores]'": "downloads; the lock installs them for the tests",
     'pip install "git+${SWARMPROOF_GIT_URL:?}"': "tests/documents/test_workflows.py",
-    "make shop": "a minute; tests/examples/test_shop.py runs its two plans",
     "ENGINE_DIR=/tmp/engine .ci/containers tests/systems/compose/test_shop.py -k lost-orders": "a CI job of its own",
     "WINDOWS_DIR=/tmp/windows .ci/windows -k ctrl_c": "a CI job of its own",
     "pip install . pytest pytest-timeout": "downloads; .ci/windows installs the same",
