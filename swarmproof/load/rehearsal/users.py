@@ -4,6 +4,9 @@ The classes start one after another. As in a run, one may depend on another: so 
 and no user stops before all have run their tasks. Tasks that sent nothing then run again, as the others may have given
 them work. With `--repeat`, all of that happens again with new users.
 Of a `Load`, only `fresh_session` and the order of `start="after ..."` apply.
+
+A user that stops itself is replaced for the remaining tasks, and a task set that is interrupted is entered again. The
+rest of a sequence is then "not reached". A `MarkovTaskSet` follows its transitions until each task has run.
 """
 
 import contextlib

@@ -2,6 +2,12 @@
 
 Those that have ended add up across reports. Each report of a process also has all its open ones, which replace those of
 its previous report. So they are known while the load runs, and after a process was killed.
+
+Interruptions that agree in their class, route and seconds share a row. Beyond `MAX_ROWS`, a row covers several seconds,
+and the judge may count a user twice. With fresh sessions, the visits that follow each other count as one user.
+
+A redirect leads to another page if it drops or replaces a parameter of the query, but not if it only adds one. Only the
+names of the parameters are recorded, as in `/index.php?do=#`.
 """
 
 import math
