@@ -37,6 +37,7 @@ def user(told: Told) -> Iterator[Any]:
 
 
 def test_each_round_trip_is_recorded_and_the_connection_is_the_librarys(user: Any, told: Told) -> None:
+    recorder.evidence.unasked.clear()
     ws = user.client.connect(name="price", timeout=10)
     assert isinstance(ws, websocket.WebSocket)
     for _ in range(3):
@@ -49,6 +50,8 @@ def test_each_round_trip_is_recorded_and_the_connection_is_the_librarys(user: An
     ws.close()
     assert told.good == {"connect": 1, "price": 3, "subscribe": 1, "message": ticker_server.TRADES}
     assert not told.bad
+    pushes = {name: by_second.total() for name, by_second in recorder.evidence.unasked.items()}
+    assert pushes == {"websocket message": ticker_server.TRADES}
 
 
 @pytest.mark.extended
