@@ -27,9 +27,9 @@ from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.failover import Failover
-from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
 from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.session import Session
+from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.connections.user_url import UserUrl
 from swarmproof.load.locust_adapter.users import never_thinks

@@ -17,8 +17,7 @@ from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.load.connections.base import REPLY_TIMEOUT_S
-from swarmproof.load.connections.opening import CONNECT_DEADLINE_S
+from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option

@@ -5,50 +5,15 @@ import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from enum import IntEnum
 from functools import lru_cache
 from struct import Struct
 from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
 from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Field, encode_field, encode_name, encode_value
 from swarmproof.protocols.http2.fields import CONNECTION_FIELDS
-
-#: The usual names of reading methods, unless they join two verbs as in GetOrCreate.
-_STANDARD_READ: Final = re.compile(
-    r".*/(?!\w*(?:And|Or)[A-Z])(?:Batch)?(?:Get|List|Range|Read|Search|Find|Lookup|Fetch|Describe|Watch)(?:[A-Z]\w*)?"
-)
-
-
-def is_standard_read(path: str) -> bool:
-    """Return whether a method is named like a read.
-
-    Few services set `idempotency_level`, and nothing on the wire tells a read-back that finds nothing, which proves a
-    loss, from a second step that fails. A write that is named like a read acknowledges nothing.
-    """
-    return _STANDARD_READ.fullmatch(path) is not None
-
-
-class Code(IntEnum):
-    OK = 0
-    CANCELLED = 1
-    UNKNOWN = 2
-    INVALID_ARGUMENT = 3
-    DEADLINE_EXCEEDED = 4
-    NOT_FOUND = 5
-    ALREADY_EXISTS = 6
-    PERMISSION_DENIED = 7
-    RESOURCE_EXHAUSTED = 8
-    FAILED_PRECONDITION = 9
-    ABORTED = 10
-    OUT_OF_RANGE = 11
-    UNIMPLEMENTED = 12
-    INTERNAL = 13
-    UNAVAILABLE = 14
-    DATA_LOSS = 15
-    UNAUTHENTICATED = 16
-
 
 #: The limit of gRPC's own clients, before and after decompression.
 MAX_MESSAGE_BYTES: Final = 4 * 1_048_576

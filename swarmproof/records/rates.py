@@ -58,6 +58,14 @@ class Stage(NamedTuple):
 Stages = tuple[Stage, ...]
 
 
+class Level(NamedTuple):
+    """A constant load, in arrivals per second or in users."""
+
+    height: float
+    #: Whether it may be only a step on the way up. The future of a load shape is not known.
+    may_rise: bool = False
+
+
 def parse_stages(text: str, *, counts_users: bool = False) -> Stages:
     """The stages of a rate, or of a number of users. Errors: ValueError with one sentence."""
     previous = "0"

@@ -12,7 +12,7 @@ from swarmproof.judge.answers import Decision, Finding
 from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.records.run import old_texts
-from swarmproof.records.run.load_info import LocustExit
+from swarmproof.records.run.load_info import LocustExit, process_exit_code
 from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.report.numbers import count
 from swarmproof.report.stored_verdict import StoredObservation, StoredVerdict
@@ -126,11 +126,6 @@ def result_of(verdict: StoredVerdict, problems: Sequence[str] = (), locust: Locu
     return Result(
         code, reason, harness, _lost(verdict), not_checked, locust, observations, left_behind, has_claims, decision
     )
-
-
-def process_exit_code(exit_code: int, locust: LocustExit) -> int:
-    """The exit code of plain `locust`, from that of the result and its own. It is 0 only if both are."""
-    return (locust.code or exit_code) if locust.has_priority else (exit_code or locust.code)
 
 
 def _lost(verdict: StoredVerdict) -> str:

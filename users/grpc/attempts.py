@@ -4,7 +4,7 @@ import functools
 import sys
 from time import monotonic_ns
 
-from swarmproof.protocols.grpc import is_standard_read
+from swarmproof.protocols.grpc_codes import is_standard_read
 from swarmproof.records.tracking.call_log import CallLog, current_log
 from swarmproof.records.tracking.call_outcomes import GRPC, Answer, CallOutcome, Delivery, Kind, peer_of
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of

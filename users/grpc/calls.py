@@ -10,7 +10,8 @@ import gevent
 import grpc
 from locust.exception import RescheduleTask
 
-from swarmproof.protocols.grpc import Code, Metadatum, metadata_in
+from swarmproof.protocols.grpc import Metadatum, metadata_in
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.background import BackgroundRpc

@@ -7,7 +7,8 @@ from swarmproof.load.connections.http2 import StreamReset
 from swarmproof.load.recording.failures import CheckFailed, ReplyTimeout, RequestFailure, ServerRefused, UserCodeRaised
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.grpc import CODE_OF_RESET, TOO_LARGE, Code
+from swarmproof.protocols.grpc import CODE_OF_RESET, TOO_LARGE
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Decoder
 from swarmproof.records.measurements.violations import SHAPE
 

@@ -12,13 +12,13 @@ from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import (
     CODE_OF_HTTP_STATUS,
-    Code,
     Compressed,
     MessageReader,
     is_grpc_content,
     status_in,
     timeout_field,
 )
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.protocols.http2.compression import Field
 from swarmproof.users.grpc.failures import (
     BadStatus,

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from swarmproof.protocols.grpc import is_standard_read
+from swarmproof.protocols.grpc_codes import is_standard_read
 from swarmproof.records.histories.block_traces import GRPC_OK
 from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt

@@ -83,7 +83,10 @@ NAMES: Final[dict[str, Renamed]] = {
     "report.result": _in("compat.aliases.conclusions", "threshold_verdict"),
     "report.text.lines": _in("compat.aliases.conclusions", "closing_lines verdict_line"),
     "report.outcome": _in("compat.aliases.conclusions", "judge_and_report report_run"),
-    "load.fleet.conclusion.summary": {"format_duration": "report.numbers:duration"},
+    "load.fleet.conclusion.summary": {
+        "format_duration": "report.numbers:duration",
+        "stream_of": "load.fleet.conclusion.verdict",
+    },
     "load.fleet.measuring.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
     "load.fleet.distributed.last_reports": {
         "hear_out": ":wait_for_last_reports",
@@ -93,12 +96,15 @@ NAMES: Final[dict[str, Renamed]] = {
     "load.fleet.measuring.load_info": {"errors_of": "report.topics.failures"},
     "load.fleet.observing.script_exceptions": {"observe_internal_error": _PROGRAMS},
     "load.fleet.distributed.lost_workers": {"Roll": ":LostWorkers"},
-    "load.fleet.monitoring.metrics": {"MetricsDoor": ":MetricsServer"},
+    "load.fleet.monitoring.metrics": {
+        "MetricsDoor": ":MetricsServer",
+        "add_options": "load.fleet.monitoring.metrics_options",
+    },
     "load.fleet.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
     "load.fleet.monitoring.live_run": {"Second": "compat.aliases.outages"},
     "load.fleet.measuring.redacted_output": {"StartForm": "load.fleet.web.form_values:StartForm"},
     "load.fleet.web.view": {
-        "WORKERS_LAG_S": "load.fleet.load_control.abort_thresholds",
+        "WORKERS_LAG_S": "records.run.progress",
         "MAX_POINTS": "load.fleet.monitoring.live_charts",
     },
     "judge.checks.availability.faults": {"DEADLY": "records.run.faults"},
@@ -190,7 +196,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "running.search.shrink.finding": {"Finding": ":InvalidRun"},
     "compat.aliases.remaining_checks": {
         "FAIR_CHANCE_NS": "judge.checks.availability.liveness",
-        "MAX_HUB_LAG_S": "judge.checks.generator",
+        "MAX_HUB_LAG_S": "judge.checks.load.lag",
         "RECOVERY_BOUND_S": "judge.outages.deadline",
     },
     "judge.transactions.version_orders": {"smallest_proof": "judge.transactions.order_search"},

@@ -2,11 +2,20 @@
 
 import json
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from swarmproof.core.message import SEE_REQUESTS, Message
 from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, surplus_arrivals
+from swarmproof.judge.checks.load.dropped import drops_in_outages
+from swarmproof.judge.checks.load.lag import (
+    MAX_THROTTLED_SHARE,
+    REMEDY_IF_HELD_UP,
+    long_stalls,
+    was_bottleneck,
+    was_held_up,
+)
 from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes, size_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
@@ -23,51 +32,28 @@ from swarmproof.judge.kinds import (
     UNEVEN_LOAD,
     UNFINISHED_RUN,
 )
+from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID, Examined, grouped, lasting, plural
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
-from swarmproof.records.measurements.generator_stalls import LONG_STALL_S, Stall
-from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import SERVICE
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import TERMINATED, Ending
 from swarmproof.records.run.run_info import RunInfo
 
-if TYPE_CHECKING:  # a load that has thresholds needs no histories
-    from swarmproof.judge.case import Case
-
 NAME = "generator"
-
-#: An event loop that wakes users later than this (p99) is the bottleneck, unless that comes from brief stalls.
-MAX_HUB_LAG_S = 0.25
-#: Long stalls are brief if they add up to no more than this, or to no more of the load than may be missing.
-_BRIEF_S = 3.0
-#: A process that was stalled for more than this share of the time was overloaded, however short the load was.
-_MOSTLY = 0.5
-
-#: A CPU limit stops a pod for up to 100 ms at a time, which stays below that lag. A worker that is stopped for more
-#: than this share of its time has those pauses in its 95th and higher percentiles.
-MAX_THROTTLED_SHARE = 0.03
 
 #: Tasks that never started are in no percentile. At the end, those of this many seconds may still be waiting, or two.
 _MAX_BACKLOG_S = 0.5
-
-#: A generator that used less of a core than this was not late because of its own work.
-IDLE_CPU_SHARE = 0.25
-REMEDY_IF_HELD_UP = "run on a machine with idle cores, or remove calls that block the event loop"
 
 _REASONS_NAMED = 3
 _PATHS_NAMED = 10
 
 
-def assess(case: "Case") -> Assessment | None:
+def assess(case: Case) -> Assessment | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
-    from swarmproof.judge.checks.load.dropped import drops_in_outages
-    from swarmproof.judge.observations.accounting import (
-        Accounting,  # every Locust process imports this module, but never checks
-    )
-
     load = case.info.load
     if not load:
         return None
@@ -132,30 +118,6 @@ def assess(case: "Case") -> Assessment | None:
     return apply_rulings(result, Accounting(case).rule_on(observations))
 
 
-def long_stalls(latency: LatencyStore | None) -> list[Stall]:
-    """Return the long stalls during the load, including its warm-up."""
-    if latency is None:
-        return []
-    span = latency.span()
-    stalls = latency.evidence.stalls.long(span.begin_s, span.end_s)
-    return [stall for stall in stalls if stall.overlap_s(span.begin_s, span.end_s) > LONG_STALL_S]
-
-
-def was_bottleneck(load: LoadInfo) -> bool:
-    """Whether the generator's lag puts the whole run in doubt, because it lasted or came from a blocking client."""
-    if (load.hub_lag_p99_s or 0.0) <= MAX_HUB_LAG_S:
-        return False
-    if (stalls := load.stalls) is None or stalls.blocking_call:
-        return True
-    return stalls.share > _MOSTLY or (stalls.long_s > _BRIEF_S and stalls.long_share > MAX_MISSING_SHARE)
-
-
-def was_held_up(load: LoadInfo) -> bool:
-    """Whether the generator used too little CPU to have caused its own lag."""
-    is_throttled = (load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE
-    return load.generator_cpu_share is not None and load.generator_cpu_share < IDLE_CPU_SHARE and not is_throttled
-
-
 def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
     if info.load.stalls and info.load.stalls.blocking_call:
         return "use a client that cooperates with gevent, or make that call in gevent.get_hub().threadpool"
@@ -170,7 +132,7 @@ def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:
     return "lower the load, give the generator idle cores and more workers, or remove calls that block it"
 
 
-def _missed_arrivals(case: "Case", sizing: Sizing, text: str) -> Message:
+def _missed_arrivals(case: Case, sizing: Sizing, text: str) -> Message:
     """Arrivals are missed for lack of CPU time or of users. If neither explains it, the kind's remedy applies."""
     step = advice_on_processes(sizing, case.info)
     if sizing.users and case.latency:
@@ -205,14 +167,14 @@ def _some(paths: Sequence[str]) -> str:
     return ", ".join(paths[:_PATHS_NAMED]) + (" and more" if len(paths) > _PATHS_NAMED else "")
 
 
-def is_backlog(case: "Case", waiting: int, per_s: float, end_s: float) -> bool:
+def is_backlog(case: Case, waiting: int, per_s: float, end_s: float) -> bool:
     """Whether more tasks were waiting than is usual when a rate ended, `end_s` seconds into the load."""
     at_s = (case.info.load.start_ns or 0) / 1e9 + end_s
     stalled_s = case.latency.evidence.stalls.lateness_s(at_s, _MAX_BACKLOG_S) if case.latency else 0
     return waiting > max(2, per_s * (_MAX_BACKLOG_S + stalled_s))
 
 
-def _of_tasks(case: "Case", sizing: Sizing) -> Iterator[Message]:
+def _of_tasks(case: Case, sizing: Sizing) -> Iterator[Message]:
     """Describe each way in which the lateness of tasks is missing from the response times."""
     load = case.info.load
     issued, unissued = load.issued or 0, load.unissued or 0
@@ -226,7 +188,7 @@ def _of_tasks(case: "Case", sizing: Sizing) -> Iterator[Message]:
         yield from _of_unmeasured_lateness(case)
 
 
-def _of_unmeasured_lateness(case: "Case") -> Iterator[Message]:
+def _of_unmeasured_lateness(case: Case) -> Iterator[Message]:
     if case.latency is not None and (late := case.latency.evidence.activity[LATE_UNMEASURED].total()):
         yield Message(f"{grouped(late)} tasks started late in a user class that reported no request")
 
@@ -250,14 +212,14 @@ def _of_workers(load: LoadInfo, ending: Ending) -> Iterator[Observation]:
         yield Observation(UNFINISHED_RUN, "", text)
 
 
-def _examined(case: "Case") -> Examined:
+def _examined(case: Case) -> Examined:
     if case.latency is None:
         return Examined(0, "requests")
     span = case.latency.span()
     return Examined(sum(case.latency.outcomes()[:3]), "requests", from_s=0.0, to_s=round(span.end_s - span.begin_s, 3))
 
 
-def _shortages(case: "Case", evidence: dict[str, Any]) -> list[Message]:
+def _shortages(case: Case, evidence: dict[str, Any]) -> list[Message]:
     """Describe the users that could not run, and the resources that this machine ran out of."""
     if case.latency is None:
         return []

@@ -24,7 +24,6 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.failover import Failover
 from swarmproof.load.connections.opening import (
     CLOSED_BY_SERVER,
-    CONNECT_DEADLINE_S,
     CONNECT_TIMEOUT_S,
     OnAttempt,
     Opener,
@@ -35,6 +34,7 @@ from swarmproof.load.connections.request_ids import IdSpace, request_ids
 from swarmproof.load.connections.routing import Router
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray, Strays
+from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.recording.failures import (
     CheckFailed,
@@ -57,8 +57,6 @@ if TYPE_CHECKING:
 
 # At close: time for replies that were under way to show themselves. Most servers close at once in answer to ours.
 DRAIN_S: Final = 0.25
-
-REPLY_TIMEOUT_S: Final = 5.0
 
 # Unsent bytes above which callers wait for the kernel to take some: a stalled server must not fill our memory.
 MAX_UNSENT_BYTES: Final = 4 * 1_048_576

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     import _socket
 
 CONNECT_TIMEOUT_S: Final = 3.0  # one attempt
-CONNECT_DEADLINE_S: Final = 5.0  # all attempts of one open()
 CONNECT_BACKOFF_S: Final = 0.05  # doubling
 CONNECT_BACKOFF_MAX_S: Final = 1.0
 CONNECT_JITTER_S: Final = 0.1

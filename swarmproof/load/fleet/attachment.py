@@ -25,7 +25,7 @@ from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.load.fleet.conclusion import thresholds, tolerances
 from swarmproof.load.fleet.conclusion.claims import needs_records, needs_verdict
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
-from swarmproof.load.fleet.conclusion.summary import stream_of
+from swarmproof.load.fleet.conclusion.verdict import stream_of
 from swarmproof.load.fleet.joining.admission import admit_workers
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.joining.introduction import introduce_workers
@@ -37,7 +37,7 @@ from swarmproof.load.fleet.load_control.worker_stop import WorkerStop
 from swarmproof.load.fleet.measuring import name_limit
 from swarmproof.load.fleet.measuring.redacted_output import redact_locust_output
 from swarmproof.load.fleet.monitoring.memory_forecast import MemoryWatch
-from swarmproof.load.fleet.monitoring.metrics import add_options as add_metrics_options
+from swarmproof.load.fleet.monitoring.metrics_options import add_options as add_metrics_options
 from swarmproof.load.fleet.observing.repeated_tracebacks import repeated_tracebacks
 from swarmproof.load.fleet.processes.attached import COMMANDER, EXTENSION
 from swarmproof.load.fleet.processes.master import Commander

@@ -36,7 +36,7 @@ from swarmproof.load.locust_adapter.runtime.logs import redact_streams
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
 
 #: Large modules that every load needs. Their import must not depend on the job's arguments or variables.
-_SPARE_IMPORTS = ("numpy.random", "asyncio", "swarmproof.report.text.lines")
+_SPARE_IMPORTS = ("numpy", "asyncio", "swarmproof.records.recorder")
 
 
 def main() -> None:

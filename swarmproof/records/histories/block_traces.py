@@ -11,7 +11,7 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.message import Message
-from swarmproof.protocols.grpc import Code
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.storage.streams import HistoryError
 from swarmproof.records.tracking.call_outcomes import READING, Answer, Delivery
 

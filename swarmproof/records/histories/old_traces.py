@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from swarmproof.protocols.grpc import Code
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
 from swarmproof.records.tracking.call_outcomes import Answer, Delivery
 

@@ -111,6 +111,11 @@ class LocustExit(JsonRecord):
     has_priority: bool = False
 
 
+def process_exit_code(exit_code: int, locust: LocustExit) -> int:
+    """The exit code of plain `locust`, from that of the result and its own. It is 0 only if both are."""
+    return (locust.code or exit_code) if locust.has_priority else (exit_code or locust.code)
+
+
 class StallTotals(JsonRecord):
     """How much the event loop stalled in the measured period. Each figure is that of the worst process."""
 

@@ -5,13 +5,16 @@ import json
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import Appender
 from swarmproof.records.storage.json_record import JsonRecord
 from swarmproof.records.storage.salvage import note_damage
+
+#: Locust's workers report every three seconds.
+WORKERS_LAG_S: Final = 4
 
 
 class ProgressLine(JsonRecord):

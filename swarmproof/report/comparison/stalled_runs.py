@@ -2,7 +2,7 @@
 
 import math
 
-from swarmproof.judge.checks.generator import long_stalls
+from swarmproof.judge.checks.load.lag import long_stalls
 from swarmproof.judge.checks.performance.limit_names import find_metric
 from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.judge.checks.performance.stalled_limits import best_figure

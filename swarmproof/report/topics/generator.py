@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
+from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
 from swarmproof.judge.checks.load.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore

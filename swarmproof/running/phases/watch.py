@@ -9,10 +9,10 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.faults.scheduling.engine import FaultProgress
 from swarmproof.judge.outages.ending import Awaited, awaited
 from swarmproof.judge.outages.subjects import Requests
-from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.records.measurements.latency_tail import LatencyTail
 from swarmproof.records.run import phases
 from swarmproof.records.run.phases import CurrentPhase, Ending
+from swarmproof.records.run.progress import WORKERS_LAG_S
 from swarmproof.records.run.read_protocol import ReadStatus, end_load_file
 from swarmproof.records.run.run_info import RunInfo, read_run_info
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError

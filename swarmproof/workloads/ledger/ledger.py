@@ -10,7 +10,7 @@ from typing import Any, Final
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.locust_adapter.frames import is_rerun
-from swarmproof.protocols.grpc import Code
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.block_traces import GRPC_OK, status_name
 from swarmproof.records.histories.entry_values import Values, values_of

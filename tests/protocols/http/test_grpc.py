@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import (
     TOO_LARGE,
-    Code,
     Compressed,
     MessageReader,
     frame_message,
@@ -21,6 +20,7 @@ from swarmproof.protocols.grpc import (
     status_in,
     timeout_field,
 )
+from swarmproof.protocols.grpc_codes import Code
 
 LIMIT = 200
 CUTS = st.lists(st.integers(0, 600), max_size=12)

@@ -1,18 +1,21 @@
 """What a plain Locust run says at its end: percentiles in microsecond resolution, and where the records are."""
 
-import sys
-from typing import Any, TextIO
+from typing import TextIO
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.portable import system
+from swarmproof.records.breakdown.table import breakdown_of
 from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents
+from swarmproof.report.text.closing import load_test_lines
 from swarmproof.report.text.lines import failed_lines, labelled, load_lines, reply_lines
 from swarmproof.report.text.terminal import printable
+from swarmproof.report.topics.breakdown import console_tables
 from swarmproof.report.topics.breakers import breaker_lines
 from swarmproof.report.topics.failures import failures_of
 from swarmproof.report.topics.metrics import metric_lines
@@ -20,16 +23,8 @@ from swarmproof.report.topics.table import console_table
 from swarmproof.targets.runtime.lost_output import write_or_drop
 
 
-def stream_of(options: Any) -> TextIO:
-    """Where the end of a run is told: with `--json`, standard output belongs to Locust's JSON."""
-    return sys.stderr if getattr(options, "json", False) else sys.stdout
-
-
 def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> None:
     """Print the percentiles of a test without a verdict, what is remarkable about it, and its run directory."""
-    from swarmproof.records.breakdown.table import breakdown_of  # see `_short_lines`
-    from swarmproof.report.topics.breakdown import console_tables
-
     lines, parts = [""], console_tables(breakdown_of(store, read_run_info(run).load))
     for table in metric_lines(store.metrics), console_table(store, with_total=False), *parts:
         lines += [*table, ""] if table else []
@@ -39,9 +34,6 @@ def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> Non
 
 
 def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
-    from swarmproof.report.contents import Contents  # these imports would delay the start of every Locust
-    from swarmproof.report.text.closing import load_test_lines
-
     contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
     contents.failure_examples = read_examples(run)
     contents.warnings = list(store.metrics.notes())

@@ -1,10 +1,11 @@
 """The options `--threshold` and `--junit-xml` of plain Locust. The conclusion evaluates them as it does for a plan."""
 
 import argparse
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from swarmproof.judge.checks.performance.limits import ThresholdError, limit_table, split_limits
+from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, limit_table, split_limits, stored_limits
 from swarmproof.load.own_options import own_option
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
@@ -19,6 +20,11 @@ def note(run: RunDirectory, limits: dict[str, str]) -> None:
     """Add thresholds to run.json, beside those of a plan."""
     if limits:
         update_run_info(run, RunInfo(thresholds=limit_table([*read_run_info(run).thresholds.items(), *limits.items()])))
+
+
+def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:
+    """The thresholds in run.json that can be parsed; the verdict reports the others."""
+    return (one for one in stored_limits(dict(RunInfo.from_json(facts).all_thresholds)) if isinstance(one, Limit))
 
 
 def add_options(parser: Any) -> None:

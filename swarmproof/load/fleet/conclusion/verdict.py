@@ -8,23 +8,22 @@ from __future__ import annotations
 import logging
 import os
 import subprocess
+import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
 
 from swarmproof.core.exit_codes import BY_SEVERITY, EXIT_HARNESS, EXIT_UNKNOWN, worst
 from swarmproof.load.fleet.conclusion.claims import needs_verdict
 from swarmproof.load.fleet.conclusion.locust_exit import locust_exit
 from swarmproof.load.fleet.conclusion.script_exit import exit_status
-from swarmproof.load.fleet.conclusion.summary import stream_of
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
 from swarmproof.load.own_options import own_option
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.load_info import LoadInfo, process_exit_code
 from swarmproof.records.run.run_info import update_load_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.junit_file import WorstTest, mark_unfinished, request_junit_file
-from swarmproof.report.result import process_exit_code
 from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 
@@ -32,6 +31,11 @@ if TYPE_CHECKING:
     from locust.env import Environment
 
 logger = logging.getLogger("swarmproof.fleet")
+
+
+def stream_of(options: Any) -> TextIO:
+    """Return the stream for the result: with `--json`, standard output belongs to Locust's JSON."""
+    return sys.stderr if getattr(options, "json", False) else sys.stdout
 
 
 class Judged(NamedTuple):

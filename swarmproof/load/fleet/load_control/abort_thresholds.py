@@ -2,39 +2,29 @@
 
 import math
 import time
-from collections.abc import Iterator
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.limit_names import find_request, is_only_of_listeners
-from swarmproof.judge.checks.performance.limits import TOTALS, Limit, stored_limits
+from swarmproof.judge.checks.performance.limits import TOTALS, Limit
 from swarmproof.judge.checks.performance.measuring import Samples, measure
 from swarmproof.judge.checks.performance.selectors import expanded, selection_of, store_for
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
-from swarmproof.judge.checks.performance.thresholds import limits_of
+from swarmproof.load.fleet.conclusion.thresholds import valid_limits
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.rates import Level
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.progress import WORKERS_LAG_S
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.span import Span
 
 #: A threshold without a window is first checked after this many seconds of load.
 LEAST_S: Final = 5
 
-#: Locust's workers report every three seconds.
-WORKERS_LAG_S: Final = 4
-
 #: A limit that a stall excuses can stay missed for hours. Checking that again may take this share of the users' time.
 _STALL_CHECK_SHARE: Final = 0.02
-
-
-class Level(NamedTuple):
-    """A constant load, in arrivals per second or in users."""
-
-    height: float
-    #: Whether it may be only a step on the way up. The future of a load shape is not known.
-    may_rise: bool = False
 
 
 class Watch:
@@ -110,8 +100,3 @@ class Watch:
             return False
         # A higher step can still raise the rate of the whole run, but not that of its worst window.
         return bool(limit.window_s) or not level.may_rise or level.height >= met_at
-
-
-def valid_limits(facts: dict[str, Any]) -> Iterator[Limit]:
-    """The thresholds in run.json that can be parsed; the verdict reports the others."""
-    return (one for one in stored_limits(limits_of(facts)) if isinstance(one, Limit))

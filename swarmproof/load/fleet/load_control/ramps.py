@@ -5,9 +5,8 @@ from locust.runners import STATE_RUNNING
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.fleet.environment_state import SCHEDULER
-from swarmproof.load.fleet.load_control.abort_thresholds import Level
 from swarmproof.load.locust_adapter.environment.parts import runner_of
-from swarmproof.records.rates import Stages
+from swarmproof.records.rates import Level, Stages
 
 
 def level_of(environment: Environment, rate: str, now_ns: int) -> Level | None:

@@ -11,7 +11,7 @@ from locust.stats import StatsError
 
 from swarmproof.judge.checks.performance.limit_names import bare_name
 from swarmproof.judge.checks.performance.selectors import Kind, parse_selector
-from swarmproof.load.fleet.load_control.abort_thresholds import valid_limits
+from swarmproof.load.fleet.conclusion.thresholds import valid_limits
 from swarmproof.load.fleet.measuring.renamed_errors import renamed_error
 from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.locust_adapter.listeners import prepend_listener

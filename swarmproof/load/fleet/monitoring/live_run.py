@@ -13,7 +13,6 @@ from gevent.lock import RLock
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.hops.record import HOPS_JSONL, read_hops
 from swarmproof.judge.outages.recovery import RecoveryTime
-from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.measuring.load_info import user_errors
 from swarmproof.load.fleet.monitoring.live_charts import LiveCharts
 from swarmproof.load.fleet.monitoring.progress import recent_rate
@@ -29,7 +28,7 @@ from swarmproof.records.run.faults import FaultRecord, read_faults, read_faults_
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.load_info import UserError
 from swarmproof.records.run.phases import CurrentPhase
-from swarmproof.records.run.progress import ProgressReader
+from swarmproof.records.run.progress import WORKERS_LAG_S, ProgressReader
 from swarmproof.records.run.resources import ResourceReader, ServiceUsage
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import (

@@ -24,6 +24,7 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.yielding import interruptible
 from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.fleet.measuring.generator_health import Health
+from swarmproof.load.fleet.monitoring.metrics_options import metrics_port
 from swarmproof.load.fleet.monitoring.page_work import in_slices
 from swarmproof.load.fleet.monitoring.run_files import RunFiles
 from swarmproof.load.locust_adapter.environment.parts import app_of
@@ -38,6 +39,7 @@ from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
+from swarmproof.records.run.load_info import process_exit_code
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import (
     FAULTS_JSONL,
@@ -46,7 +48,7 @@ from swarmproof.records.run_directory import (
     VERDICT_JSON,
     RunDirectory,
 )
-from swarmproof.report.result import process_exit_code, result_of
+from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -386,28 +388,6 @@ class MetricsServer:
         self._server.stop(timeout=0)
 
 
-def add_options(parser: Any) -> None:
-    """Add `--metrics-port` and `--metrics-host`, which a master or local runner uses."""
-    group = parser.add_argument_group(
-        "swarmproof metrics", "Prometheus metrics for the whole run, served by the master"
-    )
-    group.add_argument(
-        "--metrics-port",
-        default="",
-        metavar="PORT",
-        help="serve /metrics on this port, also when headless (0 picks a port and logs it); the web UI always"
-        " serves it",
-        env_var="SWARMPROOF_METRICS_PORT",
-    )
-    group.add_argument(
-        "--metrics-host",
-        default="127.0.0.1",
-        metavar="HOST",
-        help="address to serve /metrics on (default: 127.0.0.1)",
-        env_var="SWARMPROOF_METRICS_HOST",
-    )
-
-
 def serve(of: Run) -> MetricsServer | None:
     """Add ``/metrics`` to the web UI, and open a port for it if one is asked for."""
     registry = CollectorRegistry()
@@ -419,7 +399,7 @@ def serve(of: Run) -> MetricsServer | None:
         headers = {"Content-Type": CONTENT_TYPE_LATEST}
         view = web_ui.auth_required_if_enabled(lambda: (scrape(registry), headers))
         app_of(web_ui).add_url_rule(path, "metrics", view)
-    text = str(own_option(options, "metrics_port") or "") if options is not None else ""
+    text = metrics_port(environment)
     if not text:
         return None
     if not text.isdecimal() or int(text) > 65_535:

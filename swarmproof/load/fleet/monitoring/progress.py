@@ -7,12 +7,12 @@ from typing import Any, Final
 
 from locust.runners import MasterRunner
 
-from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.measuring.generator_health import Health
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, USERS_PAST_ON_START, USERS_STARTED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.progress import WORKERS_LAG_S
 
 #: The current rate is averaged over this many whole seconds.
 _RECENT_S: Final = 3

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import gevent
 from locust.env import Environment
@@ -23,13 +23,11 @@ from swarmproof.load.fleet.distributed.descriptors import make_room_for
 from swarmproof.load.fleet.distributed.master_watch import this_process
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.load.fleet.load_control.interrupts import interrupted
 from swarmproof.load.fleet.load_control.planned_times import WARM, PlannedTimes, warm_up_s
 from swarmproof.load.fleet.load_control.ramps import level_of
 from swarmproof.load.fleet.measuring.generator_health import Health
-from swarmproof.load.fleet.monitoring.metrics import MetricsServer
-from swarmproof.load.fleet.monitoring.metrics import serve as serve_metrics
+from swarmproof.load.fleet.monitoring.metrics_options import are_metrics_wanted
 from swarmproof.load.fleet.processes.base import RunExtension
 from swarmproof.load.fleet.processes.conclusion import Conclusion
 from swarmproof.load.fleet.processes.error_reports import ErrorReports
@@ -52,6 +50,10 @@ from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+
+if TYPE_CHECKING:
+    from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+    from swarmproof.load.fleet.monitoring.metrics import MetricsServer
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -76,7 +78,7 @@ class Commander(RunExtension):
         self._stopper: Any = None  # the greenlet that is stopping it
         self._reset = StatisticsReset()
         self._home = RunHome(environment.parsed_options)
-        self._watch = Watch({})
+        self._watch: Watch | None = None
         self._conclusion = Conclusion(environment)
         self._errors = ErrorReports(environment, self._end_after_error)
         self._shutdown = Shutdown(environment, self._records, self._conclusion)
@@ -85,7 +87,11 @@ class Commander(RunExtension):
             runner_of(environment).register_message(USERS_START, self._on_worker_users_start)
             WORKER_FILES.listen(master_of(environment))
             make_room_for(getattr(environment.parsed_options, "expect_workers", 0))
-        self._metrics: MetricsServer | None = serve_metrics(self)
+        self._metrics: MetricsServer | None = None
+        if are_metrics_wanted(environment):
+            from swarmproof.load.fleet.monitoring.metrics import serve
+
+            self._metrics = serve(self)
 
     def listen(self) -> None:
         super().listen()
@@ -234,7 +240,7 @@ class Commander(RunExtension):
         self.limits = thresholds.given(options)
         thresholds.note(run, self.limits)
         tolerances.store(run, options)
-        self._watch = Watch(read_run_info(run).to_json())
+        self._watch = _watch_for_aborts(run)
         self._records.begin(run)
         return True
 
@@ -284,7 +290,8 @@ class Commander(RunExtension):
         if not self.is_recording or self.run is None:
             return
         self._records.note_start(start_ns)
-        self._watch.load = LoadInfo(start_ns=start_ns)
+        if self._watch:
+            self._watch.load = LoadInfo(start_ns=start_ns)
         if self.environment.reset_stats and not self._is_warming_up:  # Locust waits only briefly for its workers
             self._records.end_warm_up(start_ns)
 
@@ -332,7 +339,7 @@ class Commander(RunExtension):
     # The end of a test.
 
     def _abort_if_missed(self) -> None:
-        if not self._watch.limits or self._records.ending.stopping_ns:
+        if self._watch is None or self._records.ending.stopping_ns:
             return
         now_ns = time.monotonic_ns()
         self._watch.load |= LoadInfo(profile=self._records.profile)
@@ -414,3 +421,13 @@ class Commander(RunExtension):
             self._metrics.stop()
             self._metrics = None
         self._shutdown.finish(prints_summary=not self.supervised)
+
+
+def _watch_for_aborts(run: RunDirectory) -> "Watch | None":
+    """Return None if no threshold can abort the test, which then starts without importing their measurement."""
+    facts = read_run_info(run).to_json()
+    if not any(limit.aborts for limit in thresholds.valid_limits(facts)):
+        return None
+    from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+
+    return Watch(facts)

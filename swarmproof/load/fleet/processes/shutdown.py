@@ -11,7 +11,7 @@ from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
 from swarmproof.load.fleet.conclusion.script_exit import script_exit
-from swarmproof.load.fleet.conclusion.summary import print_summary, stream_of
+from swarmproof.load.fleet.conclusion.verdict import stream_of
 from swarmproof.load.fleet.distributed import loopback_targets
 from swarmproof.load.fleet.observing.background_errors import background_errors
 from swarmproof.load.fleet.observing.pending_checks import PendingChecks
@@ -106,4 +106,6 @@ class Shutdown:
         if self._conclusion.verdicts.is_due:
             self._conclusion.verdicts.print_report()
         elif records.run and prints_summary:
+            from swarmproof.load.fleet.conclusion.summary import print_summary  # with most of the report
+
             print_summary(records.run, records.recorded().measured(), stream_of(self._environment.parsed_options))

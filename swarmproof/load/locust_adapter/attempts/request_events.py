@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.frames import caught_by_locust
-from swarmproof.protocols.grpc import is_standard_read
+from swarmproof.protocols.grpc_codes import is_standard_read
 from swarmproof.records.recorder import Recorded
 from swarmproof.records.tracking.call_log import CallLog, current_log, log_for, split_url
 from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
 from swarmproof.hops.waiting import Waiting
-from swarmproof.judge.checks.generator import MAX_THROTTLED_SHARE, was_bottleneck
+from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, was_bottleneck
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.evidence import why_unproven

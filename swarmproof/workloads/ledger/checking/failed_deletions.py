@@ -9,7 +9,7 @@ import numpy as np
 from swarmproof.core.message import Message
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
-from swarmproof.protocols.grpc import Code
+from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.histories.block_traces import GRPC_OK, NOT_FOUND, BlockTrace, Ending, StoredAttempt
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, WRITE
 from swarmproof.records.tracking.call_outcomes import Delivery

@@ -10,7 +10,6 @@ import pytest
 from locust.stats import StatsError
 
 from swarmproof.judge.checks.performance.limits import split_limits
-from swarmproof.load.fleet.load_control.abort_thresholds import WORKERS_LAG_S
 from swarmproof.load.fleet.monitoring.live_charts import MAX_POINTS
 from swarmproof.load.fleet.monitoring.live_run import NO_SUPERVISOR, Live, Status
 from swarmproof.load.fleet.monitoring.live_verdict import JUDGING, standing
@@ -22,7 +21,7 @@ from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder,
 from swarmproof.records.measurements.violations import LATE, PAYLOAD, ViolationLog
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
-from swarmproof.records.run.progress import ProgressWriter
+from swarmproof.records.run.progress import WORKERS_LAG_S, ProgressWriter
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.diverted_samples import Diversion, RedirectKind
 from swarmproof.targets.runtime.control import ControlServer
