@@ -132,9 +132,10 @@ def run(
     """
     given = dict(locals())  # each override of `run_plan` is a parameter of the same name
 
-    from swarmproof.running.api.execution import run_in_process
+    from swarmproof.running.api.execution import request_for
     from swarmproof.running.api.options import RunOptions
     from swarmproof.running.plan.errors import PlanError
+    from swarmproof.running.run import supervise
 
     overrides = {name: given[name] for name in RunOptions.__annotations__}
     launch = context.meta.get(LAUNCH, {}) if context else {}
@@ -143,8 +144,9 @@ def run(
         raise typer.Exit(repeat_run(plan, given, launch, opened))
     if budget or max_disk:
         raise PlanError("--for and --max-disk limit the runs of --repeat; the duration of one run is -t")
-    result = run_in_process(plan, overrides, launch, opened=opened, web=web, quiet=quiet, dry_run=dry_run)
-    raise typer.Exit(0 if result is None else result.exit_code)
+    request = request_for(plan, overrides, launch, opened=opened, web=web, quiet=quiet, dry_run=dry_run)
+    exit_code, _ = supervise(request)
+    raise typer.Exit(exit_code)
 
 
 def plans() -> None:

@@ -163,15 +163,15 @@ def _without_secrets(facts: Any) -> Any:
     return redact_data(facts)
 
 
-def write_atomically(path: Path, text: str) -> None:
+def write_atomically(path: Path, text: str, *more: str) -> None:
     if path.is_relative_to("/dev") or (path.exists() and not path.is_file()):
         with path.open("a", encoding="utf-8") as file:  # /dev/stdout, or a pipe: not to be replaced by a file
-            file.write(text)
+            file.writelines((text, *more))
         return
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     try:
         with os.fdopen(handle, "w", encoding="utf-8", newline="") as file:
-            file.write(text)
+            file.writelines((text, *more))
         os.chmod(temporary, 0o644)
         system.when_unused(lambda: os.replace(temporary, path))
     except BaseException:

@@ -33,7 +33,6 @@ from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
 from swarmproof.report.junit_file import requested_junit_file
-from swarmproof.report.markdown import run_markdown
 from swarmproof.report.pages.html import write_html
 from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report
@@ -136,6 +135,8 @@ def _write_reports(contents: Contents, markdown: Path | None) -> list[str]:
     with _noting_errors(failed, f"{REPORT_HTML} into {run.path}"):
         write_html(run, contents)
     if markdown is not None:
+        from swarmproof.report.markdown import run_markdown  # with all of `compare`
+
         with _noting_errors(failed, str(markdown), "; choose another with --markdown"):
             write_atomically(markdown, run_markdown(contents))
     return failed

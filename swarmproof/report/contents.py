@@ -217,6 +217,12 @@ class Contents:
         return [check.to_json() for check in self.stored.checks]
 
 
+def start_time(contents: Contents) -> float | None:
+    """Seconds since the epoch, None when the run does not say."""
+    times = contents.info.start_time, contents.info.load.start_time
+    return next((float(at_s) for at_s in times if at_s is not None), None)
+
+
 def read_contents(
     run: RunDirectory, verdict: Verdict | None = None, *, loader: LatencyLoader | None = None
 ) -> Contents:

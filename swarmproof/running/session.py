@@ -146,7 +146,7 @@ class Session:
         fleet = self._fleet
         try:
             fleet.start()
-            preload_conclusion(lambda: not (fleet.finished.is_set() or self._run.file(PROGRESS_JSONL).exists()))
+            preload_conclusion(lambda: not (fleet.finished.is_set() or read_run_info(self._run).load.start_ns))
             if fleet.web_address:
                 self._printer.say(f"web UI at {fleet.web_address}; start the load there, and press Ctrl-C here to exit")
             printer = Printer(quiet=True) if self._request.only_summary else self._printer

@@ -35,7 +35,7 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import REPORT_HTML, RUN_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.running.api import execution
+from swarmproof.running.api import from_records
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.targets.runtime.control import ask
 from swarmproof.targets.runtime.sockets.loopback import accepts
@@ -76,7 +76,7 @@ class Result(subprocess.CompletedProcess[str]):
     @cached_property
     def fields(self) -> RunResult:
         """What `run_plan` would have returned."""
-        return replace(execution.result(self.returncode, read_contents(self.directory)), output=self.console)
+        return replace(from_records.result(self.returncode, read_contents(self.directory)), output=self.console)
 
     def check(self, name: str) -> dict[str, Any]:
         return {check["name"]: check for check in self.verdict["checks"]}[name]

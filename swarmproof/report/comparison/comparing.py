@@ -9,7 +9,7 @@ from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
 from swarmproof.report.comparison.variation import difference
-from swarmproof.report.contents import Contents
+from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.json_values import is_number
 from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.ledgers import compared_ledgers
@@ -128,12 +128,6 @@ def identity(contents: Contents) -> dict[str, Any]:
 
 def plan_name(contents: Contents) -> str:
     return contents.info.name or contents.info.load.locustfile or "?"
-
-
-def start_time(contents: Contents) -> float | None:
-    """Seconds since the epoch, None when the run does not say."""
-    times = contents.info.start_time, contents.info.load.start_time
-    return next((float(at_s) for at_s in times if at_s is not None), None)
 
 
 def differences(a: Contents, b: Contents) -> Iterator[Difference]:

@@ -6,8 +6,8 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
 from swarmproof.report.changes.table import ChangeTable
-from swarmproof.report.comparison.comparing import plan_name, recovery_of, start_time
-from swarmproof.report.contents import Contents
+from swarmproof.report.comparison.comparing import plan_name, recovery_of
+from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.numbers import local_time, rate
 
 #: Fewer earlier runs than this have no range that a newer one could fall out of.

@@ -15,8 +15,7 @@ from swarmproof.records.run_directory import REPORT_HTML, RunDirectory, write_at
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.whole_run import whole_run_grid
-from swarmproof.report.comparison.comparing import start_time
-from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.contents import Contents, read_contents, start_time
 from swarmproof.report.numbers import count, local_time, some
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.hop_map import hop_section
@@ -58,16 +57,28 @@ _REMARKS = {
     "script": "Error in the script",
 }
 _MOST_REMARKS = 2
+#: No text of a user can contain it, because the page escapes every "<".
+_PLOTLY_PLACE = "<plotly.js>"
 
 
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
     """Write report.html into the run directory; gives its path. `contents`: of the run, if already read."""
     path = run.file(REPORT_HTML)
-    write_atomically(path, render_html(contents or read_contents(run)))
+    write_atomically(path, *_parts(contents or read_contents(run)))
     return path
 
 
 def render_html(contents: Contents) -> str:
+    return "".join(_parts(contents))
+
+
+def _parts(contents: Contents) -> list[str]:
+    """Return the page in parts. Inside the template, plotly.js would be copied five times."""
+    before, place, after = _without_plotly(contents).partition(_PLOTLY_PLACE)
+    return [before, _plotlyjs(), after] if place else [before]
+
+
+def _without_plotly(contents: Contents) -> str:
     data = run_timeline(contents) | {"curves": percentile_curves(contents)}
     summary, verdict = summary_of(contents), contents.stored
     if any(usage.points for usage in contents.services.values()):
@@ -131,7 +142,7 @@ def render_html(contents: Contents) -> str:
         command_notes=repeat_notes(contents),
         about=_about(contents),
         data=data,
-        plotly=_plotlyjs,
+        plotly_place=_PLOTLY_PLACE,
     )
 
 
@@ -141,7 +152,7 @@ def _is_in_races(observation: StoredObservation) -> bool:
 
 
 def _plotlyjs() -> str:
-    from plotly.offline import get_plotlyjs  # half a second that only pages with charts need
+    from plotly.offline import get_plotlyjs  # only pages with charts need it
 
     return str(get_plotlyjs())
 

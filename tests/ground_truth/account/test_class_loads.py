@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.series import rate_series
-from swarmproof.running.api.execution import result
+from swarmproof.running.api.from_records import result
 from swarmproof.running.plan.toml import dump_toml
 from tests.support.browser import chromium
 from tests.support.real_runs import RealRun, real_run

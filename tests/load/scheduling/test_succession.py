@@ -18,7 +18,7 @@ from swarmproof.records.loads.spikes import plans_spike
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.run.faults import read_faults
 from swarmproof.report.contents import read_contents
-from swarmproof.running.api import execution
+from swarmproof.running.api import from_records
 from tests.load.scheduling.test_runs import SCRIPT, Run
 from tests.workloads.ledger.bookings import logged, plan, script
 
@@ -148,7 +148,7 @@ def test_each_class_starts_when_the_one_before_has_ended(run: Run, command: str,
     result = run.finish()
     assert result.returncode == 0
     assert_chain(run)
-    loads = execution.result(result.returncode, read_contents(result.directory)).loads
+    loads = from_records.result(result.returncode, read_contents(result.directory)).loads
     starts_s = {name: load.start_s for name, load in loads.items()}
     assert all(starts_s[load.after] < load.start_s for load in loads.values() if load.after)
     assert any(load.after for load in loads.values())

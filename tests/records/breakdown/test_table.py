@@ -23,7 +23,7 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.pages.html import render_html
 from swarmproof.report.topics.breakdown import BRIEF_ROWS, NO_CLASSES, console_tables
-from swarmproof.running.api.execution import result
+from swarmproof.running.api.from_records import result
 
 S, MS = 10**9, 10**6
 

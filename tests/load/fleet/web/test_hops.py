@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from swarmproof.report.contents import read_contents
-from swarmproof.running.api import execution
+from swarmproof.running.api import from_records
 from tests.support.browser import chromium, keep, nameless, too_faint
 from tests.support.real_runs import RealRun
 
@@ -87,4 +87,4 @@ def test_each_test_of_a_web_session_has_its_own_map(tmp_path):
         keep(page, "hops-live-healthy")
         assert browser.complaints == []
         assert run.stop().fields.waiting is None
-        assert execution.result(1, read_contents(failed)).waiting.service == "stock"
+        assert from_records.result(1, read_contents(failed)).waiting.service == "stock"
