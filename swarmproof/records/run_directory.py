@@ -32,6 +32,7 @@ LATENCY_HLOG = "latency.hlog"
 REQUESTS_CSV = "requests.csv"
 REQUESTS_JSON = "requests.json"
 OUTAGES_CSV = "outages.csv"
+PERFORMANCE_REPORT_JSON = "performance-report.json"
 REPORT_HTML = "report.html"
 JUNIT_XML = "junit.xml"
 #: The plan of a run that has no other file of it: a step of a search, the main job, or a dict of `run_plan`.

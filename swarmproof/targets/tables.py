@@ -29,7 +29,8 @@ from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.stores.systems import PEER_LINKS, SYSTEMS
 
 # Every table of a plan rejects unknown keys.
-STRICT = ConfigDict(extra="forbid", frozen=True)
+#: A plan uses few of the tables, so each builds its validator at first use.
+STRICT = ConfigDict(extra="forbid", frozen=True, defer_build=True)
 Duration = Annotated[float, BeforeValidator(parse_duration_s)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 # A path, or what may be one: `~/` is the home folder.

@@ -25,12 +25,12 @@ from swarmproof.load.fleet.processes.attached import COMMANDER
 from swarmproof.load.own_options import is_planned
 from swarmproof.load.web_guard.origins import guarded
 from swarmproof.records.measurements.performance_report import (
-    RUN_REPORT_JSON,
     Samples,
     console_block,
     performance_report,
     write_report,
 )
+from swarmproof.records.run_directory import PERFORMANCE_REPORT_JSON
 from swarmproof.targets.runtime.lost_output import write_or_drop
 from swarmproof.users.f00d import metrics as f00d_metrics
 from swarmproof.users.f00d.user import F00DUser
@@ -117,7 +117,7 @@ class _Reporting:
         runner = self._environment.runner
         if is_planned(self._environment.parsed_options) and not isinstance(runner, WorkerRunner):
             run = COMMANDER.require(self._environment).run
-            self._supervisor_file = run.file(RUN_REPORT_JSON) if run else None
+            self._supervisor_file = run.file(PERFORMANCE_REPORT_JSON) if run else None
         if isinstance(runner, MasterRunner):  # the workers' last samples come after this
             self._reports_at = gevent.spawn_later(LAST_SAMPLES_WITHIN_S, self._report_now)
         elif not isinstance(runner, WorkerRunner):

@@ -14,11 +14,11 @@ from collections import deque
 from time import monotonic, time
 from typing import Any, Final, NoReturn
 
-import numpy as np
 from gevent import GreenletExit, get_hub, getcurrent
 from gevent.event import AsyncResult
 from locust import runners
 from locust.runners import Runner
+from numpy.random import default_rng  # `np.random` would import it during the load
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows, SetupRows
@@ -57,7 +57,7 @@ class Supply:
 
     def _begin_round(self) -> None:
         self._given = 0
-        self._order = np.random.default_rng().permutation(len(self._rows)) if self._shuffle else None
+        self._order = default_rng().permutation(len(self._rows)) if self._shuffle else None
 
     def take(self, count: int) -> list[bytes]:
         """The next rows; fewer than `count` when there are no more."""

@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from importlib import import_module
 from typing import Any, Final
 
 import numpy as np
@@ -90,6 +91,8 @@ class Schedule:
     def __init__(self, stages: Sequence[Stage], kind: str = CONSTANT, seed: int = 0) -> None:
         if kind not in KINDS:
             raise ValueError(f"unknown kind of arrivals {kind!r}: choose one of {', '.join(KINDS)}")
+        if kind != CONSTANT:
+            import_module("numpy.random")  # `np.random` would import it during the load
         self._stages = tuple(stages)
         self._timeline = Timeline(stages)
         self._kind = kind
@@ -119,7 +122,7 @@ class Schedule:
             number, place = number + 1, place - len(offsets)
         return None
 
-    def _drawn(self, number: int) -> tuple[np.random.Generator, int]:
+    def _drawn(self, number: int) -> tuple["np.random.Generator", int]:
         """Of a slot of Poisson arrivals: its source of chance, and how many there are."""
         random = np.random.default_rng((self._seed, number))
         return random, int(random.poisson(SLOT))

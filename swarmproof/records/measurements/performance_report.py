@@ -35,8 +35,6 @@ P99_THRESHOLD_MS: Final = 800.0
 PERCENTILE_METHOD: Final = "linear interpolation between closest ranks"
 
 REPORT_JSON: Final = "test-reports/performance-report.json"
-#: In a run directory.
-RUN_REPORT_JSON: Final = "performance-report.json"
 # Kept one by one, 8 bytes each; beyond it percentiles are those of a random choice of so many, and the report says so.
 MAX_SAMPLES: Final = 100_000
 

@@ -23,6 +23,7 @@ TEMPLATES: Final = Environment(
     trim_blocks=True,
     lstrip_blocks=True,
     auto_reload=False,
+    optimized=False,  # most templates are rendered once, so compiling them is the larger cost
 )
 TEMPLATES.filters.update(number=count, some=some, prose=_prose)
 # The default sorts keys, but the charts list their series in the order given.

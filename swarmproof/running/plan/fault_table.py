@@ -26,7 +26,7 @@ Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in
 class FaultTable(BaseModel):
     """One fault. Any further keys are the options that its kind declares."""
 
-    model_config = ConfigDict(extra="allow", frozen=True)
+    model_config = ConfigDict(extra="allow", frozen=True, defer_build=True)
 
     kind: str
     """The kind of fault; `swarmproof faults` lists them with their options."""

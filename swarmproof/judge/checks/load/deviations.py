@@ -8,7 +8,7 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.verdict import plural
+from swarmproof.judge.wording import plural
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import COMMON
 from swarmproof.records.measurements.load_account import ClassAccount
