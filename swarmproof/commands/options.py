@@ -7,6 +7,15 @@ import typer
 
 RUNS = Path("runs")
 
+
+def _workers(text: str | None) -> int | str | None:
+    if text is None or text == "auto":
+        return text
+    if not (text.isascii() and text.isdecimal()):
+        raise typer.BadParameter(f"{text!r} must be a number of 0 or more, or auto")
+    return int(text)
+
+
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only results and errors.")]
 Details = Annotated[
     bool, typer.Option("--details", help="Print every check, failure and fault; or set SWARMPROOF_DETAILS=1.")
@@ -24,7 +33,12 @@ Host = Annotated[
         "--host", "-H", metavar="URL", help="Address to test; replaces the plan's host, or a built-in plan's server."
     ),
 ]
-Workers = Annotated[int | None, typer.Option(min=0, help="Locust worker processes; 0 = one process.")]
+Workers = Annotated[
+    str | None,
+    typer.Option(
+        metavar="N", callback=_workers, help="Locust worker processes; 0 = one process, auto = one for each free core."
+    ),
+]
 Kubernetes = Annotated[
     list[str] | None,
     typer.Option(metavar="KEY=VALUE", help="Run the workers in Kubernetes: context=, namespace=, image=; repeatable."),

@@ -1,6 +1,5 @@
 """`swarmproof worker`: generate load for a run on another machine."""
 
-import os
 import sys
 from functools import partial
 from typing import Annotated
@@ -31,12 +30,13 @@ def worker(
 
     Example: `swarmproof worker 10.0.0.5 --processes 4 --stay`
     """
+    from swarmproof.core.cores import usable_cores
     from swarmproof.load.fleet.joining.address import MasterAddress
     from swarmproof.running.launcher.scenarios import find_locustfiles
     from swarmproof.running.launcher.worker_host import WorkerHost
 
     if processes == -1:
-        processes = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+        processes = usable_cores()
     if processes < 1:
         raise TargetError("--processes must be at least 1, or -1 for one worker for each core")
     files = [] if locustfile == "-" else find_locustfiles(locustfile)

@@ -59,7 +59,7 @@ QUOTED: Final = r"""(?:'[^']*'|"(?:[^"\\]|\\.)*")+"""
 #: the name of a tolerance.
 _MENTION: Final = re.compile(
     rf"`[^`]*`|\(--details\)|(?<![\w-])(?P<flag>{'|'.join(OPTIONS)})(?![\w-])"
-    rf"(?: (?P<value>{QUOTED}|\d+s?\b|(?<=--tolerate )[\w-]+(?:\{{\S*\}})?))?"
+    rf"(?: (?P<value>{QUOTED}|\d+s?\b|(?<=--workers )auto\b|(?<=--tolerate )[\w-]+(?:\{{\S*\}})?))?"
 )
 
 
@@ -89,6 +89,11 @@ def own_flag(flag: str, info: RunInfo) -> str:
     return f"--swarmproof-{flag[2:]}" if flag in info.invocation.taken_flags else flag
 
 
+def can_fork_workers(info: RunInfo) -> bool:
+    """Whether one option starts more workers in this way of running; see `_for_workers`."""
+    return not info.invocation.expected_workers and (system.IS_UNIX or not info.way.is_locust)
+
+
 def _for_workers(count: str, info: RunInfo) -> str:
     """Locust refuses --processes beside --master, and on Windows. `swarmproof run` refuses it beside --workers."""
     if info.invocation.expected_workers:
@@ -96,7 +101,9 @@ def _for_workers(count: str, info: RunInfo) -> str:
     if info.way.is_locust and not system.IS_UNIX:
         return f"{count} workers, with --master --expect-workers {count}"
     has_processes = any(word.partition("=")[0] == "--processes" for word in info.arguments)
-    return f"{'--processes' if info.way.is_locust or has_processes else own_flag('--workers', info)} {count}".rstrip()
+    if info.way.is_locust or has_processes:
+        return f"--processes {-1 if count == 'auto' else count}".rstrip()
+    return f"{own_flag('--workers', info)} {count}".rstrip()
 
 
 def _for_python(flag: str, option: Option, value: str) -> str:

@@ -12,6 +12,7 @@ from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.for_locustfile import text_for_locustfile
+from swarmproof.running.plan.load_tables import AUTO
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.redacted import check_store_password, doubtful_values
 from swarmproof.running.plan.replaced_server import replaces_server, without_server
@@ -74,6 +75,10 @@ def request_for(
         **{"file": plan_file(plan), **session},
     )
     request.launch.check(web=request.web, workers=request.plan.load.workers)
+    if overrides.workers == AUTO:
+        workers = request.plan.load.workers
+        choice = f"{workers} workers, one for each free core" if workers else "one process, as no second core is free"
+        Printer(quiet=request.quiet).say(f"--workers auto: {choice}")
     values = request.plan.model_dump(by_alias=True)
     check_store_password(values["load"], request.launch.passed)
     for sentence in (*request.plan.warnings, *doubtful_values(values)):

@@ -4,7 +4,7 @@ import difflib
 import json
 import os
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Any, TypedDict
+from typing import Annotated, Any, Literal, TypedDict
 
 from pydantic import Field, TypeAdapter, ValidationError
 
@@ -25,7 +25,7 @@ class RunOptions(TypedDict, total=False):
     host: str | None
     rate: str | float | None
     arrivals: str | None
-    workers: _Count | None
+    workers: _Count | Literal["auto"] | None
     kubernetes: Mapping[str, _Value | Sequence[_Value]] | Sequence[str] | None
     expect_workers: _Count | None
     master_bind_host: str | None

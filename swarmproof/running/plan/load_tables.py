@@ -1,11 +1,13 @@
 """What a plan may say about its load."""
 
 import re
+from functools import cache
 from importlib import resources
 from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, ValidationInfo, field_validator, model_validator
 
+from swarmproof.core.cores import free_cores
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.loads.load import overridden
 from swarmproof.records.periods import parse_load_rate
@@ -15,6 +17,17 @@ Rate = Annotated[str, BeforeValidator(parse_load_rate)]
 Option = PathText | int | float | bool | list[PathText | int | float | bool]
 
 NO_RATE = "arrivals and max_lateness apply to open-loop load; give it a rate"
+AUTO = "auto"
+MAX_WORKERS = 256
+
+
+@cache
+def automatic_workers(*, in_kubernetes: bool) -> int:
+    """Return the number that `auto` stands for. Cached, because a plan is parsed several times. Errors: ValueError."""
+    if in_kubernetes:
+        raise ValueError("auto counts the cores of this machine; give the number of workers in Kubernetes")
+    cores = free_cores()
+    return min(cores, MAX_WORKERS) if cores > 1 else 0  # on one core, a master would only take time from its worker
 
 
 class StageTable(BaseModel):
@@ -168,8 +181,8 @@ class LoadTable(BaseModel):
     """The start of the load that the baseline, figures and thresholds leave out. Faults' times include it."""
     login_wait: Duration | None = None
     """Faults [wait for `on_start`](faults.md#phases-of-a-run), unless no user finishes it for this long."""
-    workers: int = Field(0, ge=0, le=256)
-    """Locust worker processes; 0 is one process for everything."""
+    workers: int = Field(0, ge=0, le=MAX_WORKERS)
+    """Locust worker processes; 0 is one process for everything, and `"auto"` is one for each free core."""
     files: list[PathText] = []
     """Further files, folders or patterns for [remote workers](../guides/fleets.md#files), relative to the plan."""
     kubernetes: KubernetesTable | None = None
@@ -184,6 +197,13 @@ class LoadTable(BaseModel):
     """Send the requests of Locust's `HttpUser` [with less CPU time](../guides/performance.md#fast-requests)."""
     options: dict[str, Option] = {}
     """Options of the scenario, as `depth = 8` for `--depth 8`; a list gives several values."""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _count_workers(cls, values: Any) -> Any:
+        if isinstance(values, dict) and values.get("workers") == AUTO:
+            return values | {"workers": automatic_workers(in_kubernetes="kubernetes" in values)}
+        return values
 
     @model_validator(mode="after")
     def _one_schedule(self) -> "LoadTable":

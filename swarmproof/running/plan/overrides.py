@@ -13,7 +13,7 @@ from swarmproof.load.fleet.startup.plan_options import read_options
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
 from swarmproof.running.plan.errors import PlacedError, PlanError
 from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.load_tables import KubernetesTable
+from swarmproof.running.plan.load_tables import AUTO, KubernetesTable, automatic_workers
 from swarmproof.running.plan.schema import Plan
 
 T = TypeVar("T")
@@ -26,7 +26,7 @@ class Overrides(NamedTuple):
     spawn_rate: float | None = None
     run_time: str | None = None
     rate: str | None = None
-    workers: int | None = None
+    workers: int | str | None = None
     seed: int | None = None
     faults: list[str] | None = None
     thresholds: list[str] | None = None
@@ -58,6 +58,9 @@ def override(plan: Plan, given: Overrides) -> Plan:
         load["options"] = {**plan.load.options, **parsed("", read_options, given.options)}
     if given.kubernetes:
         load["kubernetes"] = _kubernetes(plan.load.kubernetes, given.kubernetes)
+    if given.workers == AUTO:
+        in_kubernetes = bool(given.kubernetes or plan.load.kubernetes)
+        load["workers"] = parsed("--workers ", lambda _: automatic_workers(in_kubernetes=in_kubernetes), AUTO)
     changes: dict[str, Any] = {"load": plan.load.model_copy(update=load)}
     if given.seed is not None:
         changes["seed"] = given.seed

@@ -109,14 +109,16 @@ def test_the_need_is_extrapolated_from_the_work_done(account, load, expected):
 @pytest.mark.parametrize(
     ("info", "options"),
     [
-        ({"plan": {"load": {"locustfile": "a.py"}}}, ["--workers 3"]),
-        ({}, ["--processes 3"]),
-        ({"load": {"fast_requests_would_help": True}}, ["--processes 3", "--fast-requests"]),
+        ({"plan": {"load": {"locustfile": "a.py"}}}, ["--workers 3", "--workers auto"]),
+        ({}, ["--processes 3", "--processes -1"]),
+        ({"host": {"cpus": 2}, "load": {"generator_processes": 2}}, ["--processes 3"]),
+        ({"load": {"fast_requests_would_help": True}}, ["--processes 3", "--processes -1", "--fast-requests"]),
         ({"load": {"clocks": {"w": {"shared": False}}}}, []),
     ],
 )
 def test_the_advice_has_the_options_of_the_command_in_use(info, options):
-    assert re.findall(r"--[a-z-]+(?: \d+)?", advice_on_processes(Sizing(2, 3), RunInfo.from_json(info))) == options
+    advice = advice_on_processes(Sizing(2, 3), RunInfo.from_json(info))
+    assert re.findall(r"--[a-z-]+(?: -?\d+| auto)?", advice) == options
 
 
 @pytest.mark.parametrize(("cores", "shares"), [(2, ["35%"]), (7, ["10%"]), (500, ["1%"]), (math.inf, [])])

@@ -6,7 +6,7 @@ The CPU time of the work that was done is extrapolated to the work that was aske
 import math
 from typing import Final, NamedTuple
 
-from swarmproof.judge.kinds.spelling import spell_option
+from swarmproof.judge.kinds.spelling import can_fork_workers, spell_option
 from swarmproof.records.loads.demand import peak_rate
 from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
@@ -104,8 +104,10 @@ def advice_on_processes(sizing: Sizing, info: RunInfo) -> str:
     if not planned.kubernetes:
         if is_remote:
             step = step if info.invocation.expected_workers else f"run {count} workers"
-        elif cpus and count > cpus:
-            step += " on a larger machine"
+        else:
+            step += " on a larger machine" if cpus and count > cpus else ""
+            if can_fork_workers(info) and (not cpus or cpus > max(1, info.load.generator_processes)):
+                step += f", or {spell_option('--workers', 'auto', info)} for this machine's cores"
     if sizing.fits_with_fast_requests:
         step = f"add --fast-requests, or {step}"
     elif info.load.fast_requests_would_help:

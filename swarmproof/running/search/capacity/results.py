@@ -180,8 +180,9 @@ class Result:
             if self._first_breach() != (step, step.breaches[0]):
                 yield "earlier", f"{where}, {step.reason}"
         elif step.generator:
-            workers = 2 * max(1, self._series.base.plan.load.workers)
-            advice = f"add processes with --workers {workers}, each with a free core"
+            load = self._series.base.plan.load
+            workers = 2 * max(1, load.workers) if load.workers or load.kubernetes else "auto"
+            advice = f"add processes with --workers {workers}; each needs a free core"
             yield "limit", f"not reached: {where} the load generator {step.generator}; {advice}"
         elif failing is not None:
             yield "limit", f"not reached: {where}, {failing.doubt}"
