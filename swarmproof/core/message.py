@@ -14,6 +14,7 @@ SEE_EXAMPLES: Final = "see the examples of the failures in the report"
 #: `report.topics.next_steps` replaces these words with a path, if the run has such a log.
 SERVER_LOG: Final = "the server's log"
 GENERATOR_LOG: Final = "the load generator's log"
+WORKER_LOG: Final = "the worker's log"
 RUN_LOGS: Final = "the run's logs"
 #: With three failures expected, the chance of seeing none is below 5%.
 _EXPECTED_FAILURES: Final = 3

@@ -295,7 +295,8 @@ class _Writer:
         if not text:
             return self._because("missed" if problem.effect == MISSED else "unknown", problem)
         first, *others = missed + undecided
-        shown = f"{first.limit} (see above)" if problem.sentence in self._stated else self._state(problem)
+        is_headline = problem.sentence == self._decision.problems[0].sentence
+        shown = f"{first.limit} (see above)" if is_headline else self._state(problem)
         return f"{text}: {some_clauses([shown, *(result.text for result in others)], _LIMITS_SHOWN)}"
 
     def _test(self) -> str:
@@ -321,6 +322,8 @@ class _Writer:
         exceptions = sum(what.count for place, what in evidence.raised.items() if not place.is_check)
         if exceptions and exceptions <= self._stored.check("user code").facts.after_requests_broken_by_faults:
             return f"the script raised {some(exceptions, 'exception')}, each after a request that a fault broke"
+        if evidence.raised and not exceptions:
+            return "the script raised no exception apart from failed asserts"
         return "" if evidence.raised or self._contents.info.load.user_errors else "the script raised no exception"
 
     def _generator(self) -> str:

@@ -7,12 +7,14 @@ import pytest
 
 from swarmproof.core.message import SERVER_LOG, try_repeatedly
 from swarmproof.judge.answers import decide
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import GENERATOR_TROUBLE, LAG, NO_SUCCESS, THRESHOLDS, UNREAD_DATA
 from swarmproof.judge.kinds.table import KINDS
 from swarmproof.judge.questions import DATA, UNKNOWN
 from swarmproof.records.histories.operations import INFO
+from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation, append_observation
 from swarmproof.records.run.run_info import RunInfo
@@ -130,6 +132,22 @@ def test_a_missed_time_limit_leads_to_the_slow_request():
     session = Session(faults=()).at(CALL, range(25))
     (step,) = verdict_of(session.case(p50="< 1us")).decision.next_steps
     assert CALL in step
+
+
+@pytest.mark.parametrize(
+    ("waited_ms", "load", "leads_to_server"),
+    [(0, {}, True), (900, {}, False), (0, {"hub_lag_p99_s": 0.9}, False)],
+    ids=["slow replies", "too few users", "late generator"],
+)
+def test_a_delay_in_the_generator_does_not_lead_to_the_server(waited_ms, load, leads_to_server):
+    recorder, store = LatencyRecorder(), LatencyStore(None, 0, 20 * 10**9)
+    for at_ms in range(0, 18_000, 100):
+        recorder.record(CALL, at_ms * 10**6, (at_ms + waited_ms) * 10**6, (at_ms + 1000) * 10**6, OK)
+    store.add(recorder.take())
+    case = Session(faults=()).case()
+    case.latency, case.facts = store, {"thresholds": {"p95": "< 500ms"}, "load": {"rate": "10"} | load}
+    finding = thresholds.assess(case).headline
+    assert (finding.effect, SERVER_LOG in finding.next_step) == ("missed", leads_to_server)
 
 
 def test_a_file_that_could_not_be_written_is_one_problem_with_its_remedy(tmp_path):

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.listing import and_more, name_some
-from swarmproof.core.message import TRY, Message
+from swarmproof.core.message import SERVER_LOG, TRY, Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.connections import describe_connections
@@ -41,7 +41,7 @@ _HEX_BYTES = 64
 _TELLING_BYTES = 8
 _NO_REPLY = "no request got a valid reply"
 _DECLARE_STREAM = (
-    "pass stream=True to a call that has several replies; otherwise see the server's log for the duplicate"
+    f"look up the duplicate in {SERVER_LOG}; if that call is meant to have several replies, pass stream=True"
 )
 
 

@@ -7,7 +7,16 @@ A remedy must fit every finding of its kind. If the kind does not imply a cause,
 
 from typing import Final
 
-from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_READS, SEE_REQUESTS, SERVER_LOG, TRY
+from swarmproof.core.message import (
+    GENERATOR_LOG,
+    RUN_LOGS,
+    SEE_EXAMPLES,
+    SEE_READS,
+    SEE_REQUESTS,
+    SERVER_LOG,
+    TRY,
+    WORKER_LOG,
+)
 from swarmproof.judge import kinds
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.kinds.row import Kind
@@ -45,7 +54,7 @@ _TRANSACT: Final = "run longer with more users, so that transactions commit and 
 _EXAMPLE: Final = f"look up the operations of the counterexample (--details) in {SERVER_LOG}"
 _WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows it, set `claims` to what it promises"
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
-_COMPARE_LINE: Final = f"compare that assert with the server's reply, which {TRY} and the report's examples show"
+_COMPARE_LINE: Final = f"compare the server's reply with that assert; {SEE_EXAMPLES}"
 _FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
 _JUDGE_THE_REST: Final = f"to judge the limits anyway, add --tolerate {LOST_WORKERS_TOLERANCE}"
 
@@ -129,7 +138,7 @@ KINDS: Final[dict[str, Kind]] = {
         TEST,
         "Workers were lost, and none was left to finish the load",
         effect=UNKNOWN,
-        remedy="see in the workers' logs why they were lost, and run again",
+        remedy=f"read the end of {WORKER_LOG}, and run again",
         causes={kinds.LOST_WORKER, *_OF_LOST_WORKERS},
     ),
     kinds.LOST_WORKER: Kind(
@@ -137,7 +146,7 @@ KINDS: Final[dict[str, Kind]] = {
         "A worker died or was cut off, and did not return",
         effect=UNKNOWN,
         tolerances=(LOST_WORKERS_TOLERANCE,),
-        remedy=f"see in the worker's log why it was lost; {_JUDGE_THE_REST}",
+        remedy=f"read the end of {WORKER_LOG}; {_JUDGE_THE_REST}",
         causes=_OF_LOST_WORKERS,
         is_always_listed=True,
     ),

@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
-from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG
+from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, WORKER_LOG
 from swarmproof.core.portable.text import shell_command
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.spelling import spell_options
@@ -20,8 +20,8 @@ from swarmproof.report.topics.waiting import waiting_of
 _COMMAND: Final = re.compile(r"`swarmproof (try|explore|check)(?=`| --repeat )")
 #: The keys and tables of a plan that advice names, and for which there is no option.
 PLAN_KEY: Final = re.compile(r"\brecovery_within_s\b|\bslowdown_factor\b|\bwarm_up\b|\[load(?:\.\w+)?\]")
-#: The folders of Locust's processes begin like this.
-_GENERATOR: Final = "locust"
+#: How the folders of Locust's processes begin.
+_FOLDERS: Final = {GENERATOR_LOG: "locust", WORKER_LOG: "locust-worker"}
 _LOGS_NAMED: Final = 5
 
 
@@ -75,14 +75,16 @@ def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
     step = step.replace("nodes/NAME/log", SERVER_LOG)  # in the verdicts of releases up to 0.5.0
     if sizes:
         step = step.replace(RUN_LOGS, f"the logs in {folder}")
-    if of_generator := [name for name in sizes.keys() - members if name.startswith(_GENERATOR)]:
-        step = step.replace(GENERATOR_LOG, _paths(folder, of_generator))
+    for words, prefix in _FOLDERS.items():
+        if names := [name for name in sizes.keys() - members if name.startswith(prefix)]:
+            step = step.replace(words, _paths(folder, names))
+    if not concerned:
+        return step
     written = [name for name in concerned if sizes[name]]
+    # The only log with content need not be that of the service at fault.
+    where = _paths(folder, written) if len(written) == len(concerned) else f"the logs in {folder}"
     for words in (SERVER_LOG, "the application's log", *(f"the log of {name}" for name in concerned)):
-        if written:
-            step = re.sub(rf"{re.escape(words)}(?![\w-])", lambda _: _paths(folder, written), step)
-        elif concerned:
-            step = step.replace(words, _own_logs(concerned))
+        step = re.sub(rf"{re.escape(words)}(?![\w-])", lambda _: where if written else _own_logs(concerned), step)
     return step
 
 

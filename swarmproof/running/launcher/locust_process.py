@@ -412,7 +412,8 @@ class LocustFleet:
             return self._known_cause() or f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers and not read_run_info(self._run).tolerates_lost_workers:
             reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
-            return f"{', '.join(self.lost_workers)} died during the run, and its unreported results are lost{reasons}"
+            who = f"the load generator's {', '.join(self.lost_workers)}"
+            return f"{who} died during the run, and its unreported results are lost{reasons}"
         return None
 
     def _commander_arguments(self, run: RunDirectory, load: Load) -> list[str]:

@@ -115,7 +115,8 @@ class FailedLoad:
         is_unconnected = latency.count_in(Role.CONNECT, FAILED) and not latency.count_in(Role.CONNECT, OK)
         who = name_some([user_class.name for user_class in self._classes if user_class.recorded.requests])
         what = "request of a task" if latency.count_in(Role.SETUP, OK) and not is_unconnected else "request"
-        text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply: {self._usual_error(None)}"
+        where = f" from {redact(host)}" if (host := self._case.info.load.host) else ""
+        text = f"{f'{who} never worked: ' if who else ''}no {what} got a valid reply{where}: {self._usual_error(None)}"
         next_step = self._remedy(None) or self._if_overloaded(names) or self._how_to_start_servers()
         return Observation(NO_CONNECTION if is_unconnected else NO_SUCCESS, "", text, next_step=next_step)
 

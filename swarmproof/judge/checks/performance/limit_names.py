@@ -100,7 +100,11 @@ def remedy_for_unmeasured(store: LatencyStore, wanted: str | None) -> str:
     if not is_known and any(wanted in account.tasks for account in accounts.values()):
         return f"for the runs of that task, write {{task:{wanted}}}"
     longer = [] if is_known else [name for name in request_names(store) if wanted and bare_name(wanted) in name]
-    return f"write a whole name, such as {{{longer[0]}}}" if longer else "limit a name and a period that the run has"
+    if longer:
+        return f"write a whole name, such as {{{longer[0]}}}"
+    if wanted and not is_known and (closest := get_close_matches(wanted, request_names(store), n=1)):
+        return f"check the name in the threshold: the run has no such name, and the closest is {{{closest[0]}}}"
+    return "check the threshold: the run has no samples for its name, or none in its period"
 
 
 def why_unmatched(store: LatencyStore, wanted: str) -> str:

@@ -30,13 +30,14 @@ from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_ex
 from swarmproof.judge.checks.performance.unrecorded_calls import why_no_reply_was_timed, why_refused_calls_may_miss
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
-from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, plural
+from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, lasting, plural
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 
@@ -67,7 +68,7 @@ def assess(case: "Case") -> Assessment:
                 message = Message(result.message.sentence, throttled.next_step, details=result.message.text)
                 result = result._replace(message=message)
             elif result.holds is False and not result.message.next_step and result.measured is not None:
-                step = _step_for_slow_requests(store, limit, result)
+                step = _step_for_slow_requests(store, load, limit, result)
                 result = result._replace(message=replace(result.message, next_step=step, details=result.message.text))
             results.append((f"{left.strip()} {right}", result))
             of_recovery += [result] if limit.metric == RECOVERY else []
@@ -235,10 +236,21 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
     return Result(measured, True, Message(text), why_weak(samples, whole), outnumbered_waits(case, samples))
 
 
-def _step_for_slow_requests(store: LatencyStore, limit: Limit, result: Result) -> str:
+def _step_for_slow_requests(store: LatencyStore, load: LoadInfo, limit: Limit, result: Result) -> str:
     """Name the request to look at; "" unless the limit is on the response times of requests."""
+    from swarmproof.judge.checks.generator import was_bottleneck  # Locust does not need it
+
     if not limit.bounds_waits or (limit.operation and names.find_metric(store, limit.operation)):
         return ""
+    if was_bottleneck(load):
+        return "measure again when the load generator keeps up, because these times include its delay"
+    slowest_us = max((store.histogram(name, SERVICE).max_us for name in store.operations()), default=0)
+    is_of_requests = not selectors.selection_of(store, limit.operation)
+    if load.is_open and is_of_requests and slowest_us and limit.holds(slowest_us / US_PER_S) and not store.unanswered():
+        return (
+            f"the server answered each request within {lasting(slowest_us * 1000)}, and the rest of these times passed "
+            "before they were sent: add users, or lower the rate"
+        )
     covered = selectors.covered_requests(store, [limit.operation])
     slow = [name for name in store.operations() if not covered.isdisjoint((name, None))]
     slow = [name for name in slow if store.evidence.role_of(name) is Role.REQUEST]
