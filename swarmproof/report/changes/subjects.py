@@ -42,7 +42,7 @@ def subjects_of(store: LatencyStore) -> Iterator[tuple[str, Kind, Series]]:
     for name in store.operations():
         if evidence.is_connection_attempt(name):
             kind = Kind.CONNECTION
-        elif name in evidence.intervals:
+        elif name in evidence.intervals or store.has_only_intervals(name):
             kind = Kind.INTERVALS
         else:
             kind = Kind.PUSH if evidence.role_of(name) is Role.PUSH else Kind.REQUEST
