@@ -88,15 +88,15 @@ def test_a_reply_that_the_script_rejected_is_not_called_right(tmp_path, status, 
     evidence.note_failed_status("GET /account", status)
     contents.latency.evidence.add(evidence.take())
     text = clients_text(contents, Value.YES)
-    assert ("2xx" in text, "none was wrong" in text) == (is_rejected, not is_rejected)
+    assert ("2xx" in text, "no reply was wrong" in text) == (is_rejected, not is_rejected)
 
 
 def test_a_recovery_names_the_requests_that_it_does_not_cover(tmp_path):
     contents = killed(tmp_path)
-    assert recovery_text(contents) == "every request worked again within 4.01 s"
+    assert recovery_text(contents).startswith("every request worked again within 4.01 s")
     contents.use_verdict(Verdict([passed("liveness", recovery={"after_s": 4, "too_rare": ["POST /login"]})]))
     assert recovery_text(contents).startswith("the requests")
-    assert recovery_text(contents).endswith(": POST /login)")
+    assert ": POST /login)" in recovery_text(contents)
 
 
 def test_the_requests_bound_is_not_given_as_exact_beside_the_users_range(tmp_path):

@@ -194,7 +194,7 @@ def test_what_is_not_known_is_a_dash_and_no_zero(tmp_path: Path, without_effect:
     assert "kill a≤ 0.70 s3kill b0.10 s–" in text
     assert "20.10 s0.15 s0.20 s" in text, "whole seconds are no part of that spread"
     assert arrivals_text({"rate": "100"}) in text
-    assert "healed" not in _Page(render_html(read_contents(without_effect))).text.split("target:")[1][:80]
+    assert "ended" not in _Page(render_html(read_contents(without_effect))).text.split("target:")[1][:80]
 
 
 @pytest.mark.extended

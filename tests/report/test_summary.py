@@ -64,15 +64,18 @@ def killed(
 @pytest.mark.parametrize(
     ("during", "ending"),
     [
-        (lambda _: (MS, FAILED), "100% failed during the fault"),
-        (lambda at_ns: (114_500 * MS - at_ns, OK), "waits of up to 4.00 s during the fault (64.0 ms before)"),
-        (lambda _: (241 * MS, OK), "3.8 times slower during the fault (p50 from 64.0 ms to 241 ms)"),
-        (lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK), "90% failed during the fault"),
+        (lambda _: (MS, FAILED), "failed in 100% of its requests that ended during the fault"),
+        (lambda at_ns: (114_500 * MS - at_ns, OK), "took up to 4.00 s during the fault (64.0 ms before)"),
+        (lambda _: (241 * MS, OK), "was 3.8 times slower during the fault (p50 241 ms, against 64.0 ms before)"),
+        (
+            lambda at_ns: (MS, FAILED) if at_ns % S else (70 * MS, OK),
+            "failed in 90% of its requests that ended during the fault",
+        ),
     ],
     ids=["refused", "paused", "slow", "mostly refused"],
 )
 def test_refused_connections_do_not_flatter_the_response_times(tmp_path, during, ending):
-    assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"GET /: {ending}")
+    assert clients_text(killed(tmp_path, during=during), Value.YES).endswith(f"GET / {ending}")
 
 
 @pytest.mark.parametrize(("limits", "shown"), [({}, "yes, but"), ({"fail_ratio": "< 50%"}, "yes")])
@@ -86,23 +89,24 @@ def test_failures_without_a_limit_are_not_plain_green(tmp_path, limits, shown):
     assert limits or "--threshold 'fail_ratio" in summary.next_steps[0]
 
 
-def test_a_slowdown_that_outlasts_the_fault_is_mentioned(tmp_path):
+def test_a_slowdown_that_outlasts_the_fault_is_in_the_table(tmp_path):
     contents, recorder = killed(tmp_path), LatencyRecorder()
     for at_ns in range(115 * S, 119 * S, 10 * MS):
         recorder.record("GET /", at_ns, at_ns, at_ns + 900 * MS, OK)
     contents.latency.add(recorder.take())
     slowdown = {"name": "GET /", "fault": 1, "usual_s": 0.064, "slow_s": 0.9}
     contents.use_verdict(Verdict([passed("liveness", recovery={"slowdowns": [slowdown]})]))
-    assert "900 ms at the end" in clients_text(contents, Value.YES)
+    assert contents.changes.rows[0].final_p50_us == 900_000
 
 
 def test_without_a_ledger_the_headline_has_the_fault_and_the_invariant(tmp_path):
     invariant = passed("invariant sum", invariant="sum")
     invariant.family = "invariant"
     answers = answers_in(printed(killed(tmp_path, invariant)))
-    assert answers["verdict"] == "VALID   server was killed once, and was back within 4.01 s; the invariant 'sum' held"
-    assert answers["clients"].startswith("40 of 200 requests failed, none was wrong")
-    assert answers["recovery"] == "every request worked again within 4.01 s"
+    story = "server was killed once, and requests worked again within 4.01 s"
+    assert answers["verdict"] == f"VALID   {story}; the invariant 'sum' held"
+    assert answers["clients"].startswith("40 of 200 requests failed; no reply was wrong")
+    assert answers["recovery"].startswith("every request worked again within 4.01 s of the kill of server; server was")
 
 
 def test_a_resource_counts_its_creates_and_its_edits_apart(tmp_path):
@@ -114,7 +118,7 @@ def test_a_resource_counts_its_creates_and_its_edits_apart(tmp_path):
 def test_every_output_has_the_same_answers(invalid, capsys):
     contents = read_contents(invalid)
     answers, api = answers_in(printed(contents)), result(1, contents)
-    assert re.fullmatch(r"(at least )?1 of [\d ]+, acknowledged in the 0.1 s before the kill", answers["lost"])
+    assert re.fullmatch(r"(at least )?1 of [\d ]+ writes, acknowledged in the 0.1 s before the kill", answers["lost"])
     assert check_path(invalid.path, Printer(), store=False) == 1
     assert answers_in(capsys.readouterr().out) == answers
     assert {answer.label: answer.text for answer in api.answers.values()}.items() < answers.items()

@@ -131,7 +131,7 @@ class Closing:
             failed = sum(outage.symptom == FAILED for outage in outages)
             if last.last_s > deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
                 bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
-                doubt = f"had {len(outages)} more outages after the {'heal' if self._faults else 'first'}"
+                doubt = f"had {len(outages)} more outages{'' if self._faults else ' after the first'}"
                 yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, chance=float(failed < MIN_FAILURES))
 
     def _left_hanging(self) -> Iterator[Incident]:
@@ -274,7 +274,7 @@ def doubt_lingering_failures(impact: Impact, timeline: Callable[[str], Availabil
 
 
 def _failed_late(count: int) -> str:
-    return f"failed in {count} of its requests after the deadline"
+    return f"failed in {count} of its requests past the recovery deadline"
 
 
 def reopen_between_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:

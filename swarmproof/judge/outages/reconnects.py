@@ -31,7 +31,7 @@ class Omission(Enum):
     )
     PACE = Message("the load exceeded the server's rate limit or capacity", LOWER_LOAD)
     READ = Message(
-        "the generator stalled, and may have missed the reply to the request before it", REPEAT_WITHOUT_STALLS
+        "the load generator stalled, and may have missed the reply to the request before it", REPEAT_WITHOUT_STALLS
     )
 
 

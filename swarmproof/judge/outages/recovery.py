@@ -58,6 +58,8 @@ class UserRecovery(JsonRecord):
     #: The visits of the whole run, and those that failed with this fault. The other fields leave out visitors.
     visits: int = 0
     failed_visits: int = 0
+    #: The `InterruptionKind`s for which users count as affected. Releases up to 0.5.0 did not record them.
+    interruptions: Sequence[str] = ()
 
     @property
     def has_victims(self) -> bool:

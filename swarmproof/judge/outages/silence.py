@@ -121,7 +121,7 @@ class Demand:
         end_s = self._end_s if gap.is_final else min(gap.before + 1, self._end_s)
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
-        doubt = f"fell silent while {meanwhile}" if meanwhile else self._describe(name, members, gap)
+        doubt = f"got no reply while {meanwhile}" if meanwhile else self._describe(name, members, gap)
         found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
         return replace(found, has_blocked_users=self._were_blocked(gap))
 
@@ -265,7 +265,7 @@ class Demand:
         bursts = (burst for member in members for burst in self._latency.bursts(member))
         if any(burst.first_sent_s < middle_s < burst.last_ended_s for burst in bursts):
             return "was not sent again while one of its requests waited for a reply"
-        return "fell silent (it was not sent, or its client reports no failures)"
+        return "had no recorded reply or failure"
 
     def _seconds_with_users(self, gap: Gap) -> list[int]:
         return [at_s for at_s in range(gap.after + 2, gap.before) if self._running.get(at_s, 1) > 0]

@@ -367,7 +367,8 @@ class RunInfo(JsonRecord):
             elif len(cluster.members) == 1:
                 labels.append(cluster.name)
             else:
-                labels.append(node if cluster.name in named or cluster.name in node else f"{cluster.name} {node}")
+                is_plain = cluster.name in named or cluster.name in node or cluster.name == "command"  # an unnamed one
+                labels.append(node if is_plain else f"{cluster.name} {node}")
                 named.add(cluster.name)
         return ", ".join(labels)
 

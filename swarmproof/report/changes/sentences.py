@@ -8,13 +8,13 @@ from swarmproof.report.changes.cells import number_text, share_text, time_text
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Row
-from swarmproof.report.numbers import count
+from swarmproof.report.numbers import count, some
 
 _TIMES: Final = (Measure.MEDIAN, Measure.WAITS)
 
 
 def changes_text(table: ChangeTable, faults: int, noun: str = "fault") -> str:
-    """Such as `PUT send suffered most: 14 times slower during the fault (p50 from 410 ms to 5.7 s)`."""
+    """Such as `PUT send was 14 times slower during the fault (p50 5.70 s, against 410 ms before)`."""
     return "; ".join(_clauses(table, f"the {noun}" if faults == 1 else f"the {noun}s"))
 
 
@@ -41,15 +41,11 @@ def _clauses(table: ChangeTable, fault: str) -> Iterator[str]:
     first = next((row for row in rows if row.major(*Measure)), None)
     if first and (change := first.major(*Measure)):
         change = first.major(Measure.REDIRECTS) or change  # the count of failures before it does not show these
-        is_worst = len(rows) > 1 and first is rows[0]
-        yield f"{first.name}{' suffered most' * is_worst}: {_described(first, change, fault)}"
+        yield f"{first.name} {_described(first, change, fault)}"
         if (slowed := most_slowed(table)) and slowed[1] is not change:
             yield slowdown_text(*slowed, subject="it also" if slowed[0] is first else "")
     else:
         yield from _without_change(rows, fault)
-    if row := next((row for row in rows if row.final_p50_us and row.kind is not Kind.INTERVALS), None):
-        before = time_text(row.phases[BEFORE].p50_us)
-        yield f"p50 of {row.name} was still {time_text(row.final_p50_us)} at the end ({before} before)"
 
 
 def _described(row: Row, change: Change, fault: str) -> str:
@@ -57,28 +53,44 @@ def _described(row: Row, change: Change, fault: str) -> str:
     is_interval = row.kind is Kind.INTERVALS
     match change.measure:
         case Measure.FAILURES:
-            usual = f" ({share_text(before.error_ratio)} before)" if before.errors else ""
-            return f"{share_text(later.error_ratio)} {'did not succeed' if later.unknown else 'failed'} {when}{usual}"
+            return _failures(row, fault)
         case Measure.REDIRECTS:
-            return f"{count(later.redirected)} of {count(later.count)} were redirected elsewhere {when}"
+            return f"was redirected elsewhere in {count(later.redirected)} of {some(later.count, 'request')} {when}"
         case Measure.MEDIAN:
             factor = number_text(change.size)
-            what = f"intervals {factor} times as long" if is_interval else f"{factor} times slower"
-            return f"{what} {when} (p50 from {time_text(before.p50_us)} to {time_text(later.p50_us)})"
+            what = f"had intervals {factor} times as long" if is_interval else f"was {factor} times slower"
+            return f"{what} {when} (p50 {time_text(later.p50_us)}, against {time_text(before.p50_us)} before)"
         case Measure.WAITS:
-            what = "gaps" if is_interval else "waits"
-            return f"{what} of up to {time_text(later.max_us)} {when} ({time_text(before.max_us)} before)"
+            what = "had gaps of" if is_interval else "took"
+            return f"{what} up to {time_text(later.max_us)} {when} ({time_text(before.max_us)} before)"
         case Measure.RATE:
-            return f"{number_text(later.ok_per_s)} successes a second {when} ({number_text(before.ok_per_s)} before)"
+            usual = number_text(before.ok_per_s)
+            return f"succeeded {number_text(later.ok_per_s)} times a second {when} ({usual} before)"
+
+
+def _failures(row: Row, fault: str) -> str:
+    """A request counts for the phase in which it ended, so the timeouts of a fault may all come after it."""
+    phases = {phase: figures for phase, figures in row.phases.items() if phase != BEFORE and figures.errors}
+    (phase, first), *others = phases.items()
+    verb = "did not succeed" if any(figures.unknown for figures in phases.values()) else "failed"
+    text = f"{verb} in {share_text(first.error_ratio)} of its requests that ended {phase} {fault}"
+    text += "".join(f", and in {share_text(figures.error_ratio)} afterwards" for _, figures in others)
+    before = row.phases[BEFORE]
+    return f"{text} ({share_text(before.error_ratio)} before)" if before.errors else text
 
 
 def _without_change(rows: list[Row], fault: str) -> Iterator[str]:
     """Few requests prove no change, but must not hide a long wait either. So this states the longest."""
     if rows and not any(row.phases[DURING].ok_per_s for row in rows):
-        yield f"no success during {fault}"
-    timed = [row for row in rows if row.kind in (Kind.REQUEST, Kind.PUSH) and row.phases[DURING].max_us]
+        yield f"no request succeeded during {fault}"
+    timed = [row for row in rows if row.kind in (Kind.REQUEST, Kind.PUSH) and _longest_us(row)]
     if timed:
-        row = max(timed, key=lambda row: row.phases[DURING].max_us or 0)
+        row = max(timed, key=_longest_us)
         before_us = row.phases[BEFORE].max_us if BEFORE in row.phases else None
-        usual = f", up to {time_text(before_us)} before" if before_us else ""
-        yield f"the slowest during {fault} took {time_text(row.phases[DURING].max_us)} ({row.name}{usual})"
+        usual = f" ({time_text(before_us)} before)" if before_us else ""
+        yield f"{row.name} took up to {time_text(_longest_us(row))} during or after {fault}{usual}"
+
+
+def _longest_us(row: Row) -> float:
+    """What a fault has held up may end after it, and a command's effect may outlast the command."""
+    return max(figures.max_us or 0 for phase, figures in row.phases.items() if phase != BEFORE)

@@ -38,7 +38,7 @@ def faults_section(contents: Contents) -> str:
     if not contents.faults:
         return ""
     faults = [
-        (fault, fault_summary(contents, fault), users_text(contents, fault), _healed(contents, fault))
+        (fault, fault_summary(contents, fault), users_text(contents, fault), _end(contents, fault))
         for fault in contents.faults
     ]
     deploys = {one.id: (deploy_lines(contents, one), deploy_timeline(contents, one)) for one in contents.faults}
@@ -57,12 +57,12 @@ def _unrecovered(contents: Contents) -> list[str]:
     return [row.name for row in contents.stored.check("liveness").facts.requests if row.recovered is False]
 
 
-def _healed(contents: Contents, fault: FaultRecord) -> str:
+def _end(contents: Contents, fault: FaultRecord) -> str:
     if not fault.took_effect:
-        return ""  # there was nothing to heal
+        return ""  # it never began
     if fault.healed_ns is None:
-        return "; not healed" + ("" if contents.verdict else " yet")
-    return f"; healed at {contents.elapsed_s(fault.healed_ns):.1f} s"
+        return "; it lasted until the end" if contents.verdict else "; it has not ended yet"
+    return f"; it ended at {contents.elapsed_s(fault.healed_ns):.1f} s"
 
 
 def _rows(contents: Contents) -> list[dict[str, str]]:

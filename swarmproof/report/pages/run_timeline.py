@@ -8,7 +8,7 @@ from typing import Any, Final
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.records.run.phases import BASELINE, WORDS, Phase
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
@@ -51,6 +51,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "faults": faults,
         "side_by_side": side_by_side_bands(contents),
         "outages": beside_stalls(joined(outages), stalls),
+        "outage_word": "long waits" if _only_slowed_by_spikes(contents) else "outage",
         "stalls": stalls,
         "writes": writes,
         "series": series,
@@ -58,6 +59,11 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "arrivals": arrivals(contents),
         "rate_counts": contents.info.load.rate_counts,
     }
+
+
+def _only_slowed_by_spikes(contents: Contents) -> bool:
+    total = contents.latency.summary()
+    return {fault.kind for fault in contents.faults} == {SPIKE} and not (total.failed or total.unknown)
 
 
 def _around_spikes(phase: Phase, faults: Sequence[FaultRecord]) -> list[Phase]:

@@ -14,38 +14,24 @@ from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.topics.load_account import connections_summary
 from swarmproof.report.topics.lowered_load import lowered_load_text, noun_for
-from swarmproof.report.topics.recovery import injected, recovery_time
+from swarmproof.report.topics.recovery import injected
 
 
 def clients_text(contents: Contents, replies: Value) -> str:
-    """Such as `3 of 148 requests failed, none was wrong; GET / suffered most: 12% failed during the fault`."""
+    """Such as `0 of 148 requests failed; no reply was wrong; GET / took up to 4.10 s during the fault`."""
     connections = connections_summary(contents)
     if only_holds(contents.with_warm_up or contents.latency) and not contents.latency.responses():
         refused = contents.latency.count_in(Role.CONNECT, FAILED)
         parts = [connections, f"{some(refused, 'connection attempt')} failed" if refused else ""]
     else:
         parts = [_requests_text(contents, replies), connections]
-    return "; ".join(
-        filter(
-            None, [*parts, _visits_text(contents), _users_text(contents), _listeners_text(contents.latency.listeners)]
-        )
-    )
+    return "; ".join(filter(None, [*parts, _visits_text(contents), _listeners_text(contents.latency.listeners)]))
 
 
 def _visits_text(contents: Contents) -> str:
     accounts = (contents.with_warm_up or contents.latency).evidence.load.classes.values()
     failed, visits = sum(row.failed_visits.total() for row in accounts), sum(row.visits for row in accounts)
     return f"{count(failed)} of {some(visits, 'visit')} failed" if failed else ""
-
-
-def _users_text(contents: Contents) -> str:
-    """The line `recovery` says what became of them."""
-    by_fault = recovery_time(contents).users
-    users = max(by_fault, key=lambda users: users.affected, default=None)
-    if not (users and users.affected):
-        return ""
-    event = f"{'one' if by_fault[1:] else 'the'} {noun_for(injected(contents))}"
-    return f"{event} affected {count(users.affected)} of {some(users.present, 'user')}"
 
 
 def _listeners_text(listeners: LatencyStore) -> str:
@@ -74,14 +60,15 @@ def _requests_text(contents: Contents, replies: Value) -> str:
         parts.append(f"{count(unknown)} had an unknown outcome")
     if waiting:
         parts.append(f"{count(waiting)} {'was' if waiting == 1 else 'were'} left waiting for a connection or a reply")
+    correctness = ""
     if wrong := wrong_replies(contents):
-        parts.append(f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong")
+        correctness = f"{some(wrong, 'reply')} {'was' if wrong == 1 else 'were'} wrong"
     elif replies is Value.NO:
-        parts.append("at least one reply was wrong")
+        correctness = "at least one reply was wrong"
     elif total.failed and contents.latency.evidence.rejected_replies:
         parts.append("including replies with a 2xx status that the client rejected")
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
-        parts.append("none was wrong" if replies is Value.YES else "no wrong reply was seen")
+        correctness = "no reply was wrong" if replies is Value.YES else "no wrong reply was seen"
     faults = injected(contents)
     compared = [fault for fault in faults if not fault.is_scheduled_load] or faults
     times = (
@@ -92,7 +79,7 @@ def _requests_text(contents: Contents, replies: Value) -> str:
     if times and any(target.is_relayed for target in contents.info.targets):
         times += " (times include the relay's tunnel)"
     lowered = lowered_load_text(faults, contents.info.load, contents.latency) if faults else ""
-    return "; ".join(filter(None, [", ".join(parts), *of_breaker, times, lowered]))
+    return "; ".join(filter(None, [", ".join(parts), correctness, *of_breaker, times, lowered]))
 
 
 def _counted(store: LatencyStore, number: int) -> str:

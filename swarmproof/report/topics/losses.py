@@ -11,7 +11,7 @@ from swarmproof.report.topics.recovery import injected
 
 
 def losses_by_check(contents: Contents, findings: Sequence[Finding]) -> dict[str, str]:
-    """By check, a text such as `22 of 145, all acknowledged in the 0.8 s before the kill`."""
+    """By check, a text such as `22 of 145 writes, all acknowledged in the 0.8 s before the kill`."""
     timed = {finding.check: finding.loss for finding in findings if finding.loss}
     counting = [check for check in contents.stored.checks if check.facts.acknowledged_writes is not None]
     texts: dict[str, str] = {}
@@ -47,13 +47,21 @@ def _counts(check: StoredCheck, loss: LostWrites | None, fault_period: str) -> I
     edits += [f"{some(ledger.wrong_contents, 'entry')} with wrong contents"] if ledger.wrong_contents else []
     if lost:
         when = _when(check, loss, lost, fault_period)
-        among = count(total or 0) if when and not edits else some(total or 0, "write")
-        yield f"{'at least ' if facts.lost_at_least else ''}{count(lost)} of {among}{when}"
+        yield f"{'at least ' if facts.lost_at_least else ''}{count(lost)} of {some(total or 0, 'write')}{when}"
     yield from edits
-    if facts.duplicated_writes:
-        kept = "none proven" if facts.lost_at_least else f"0 of {count(total or 0)}"
-        twice = f"{some(facts.duplicated_writes, 'write')} took effect more than once"
-        yield twice if lost or edits else f"{kept}, but {twice}"
+    others = [
+        f"{some(number, noun)} {what}"
+        for number, noun, what in [
+            (facts.duplicated_writes, "write", "took effect more than once"),
+            (ledger.refused_present, "refused write", "took effect"),
+            (ledger.refused_edits, "refused edit", "took effect"),
+        ]
+        if number
+    ]
+    if others and not (lost or edits):
+        kept = "no loss was seen" if facts.lost_at_least else f"0 of {some(total or 0, 'write')}"
+        others[0] = f"{kept}, but {others[0]}"
+    yield from others
 
 
 def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: str) -> str:
@@ -74,21 +82,23 @@ def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: 
 
 
 def known_counts(verdict: StoredVerdict) -> str:
-    """What is known although the losses are not, such as `116 writes acknowledged (116 found), 191 indeterminate`."""
+    """What is known although the losses are not, such as `116 writes acknowledged (116 found), 19 refused`."""
     ledgers = [ledger for ledger in verdict.ledgers.values() if not ledger.follows]
     if not ledgers:
-        return f"{verdict.losses.what}: {count(verdict.losses.acknowledged)}" if verdict.losses else ""
+        return f"there were {count(verdict.losses.acknowledged)} {verdict.losses.what}" if verdict.losses else ""
     parts = [f"{some(sum(ledger.acknowledged or 0 for ledger in ledgers), 'write')} acknowledged"]
     if all(ledger.acknowledged_found is not None for ledger in ledgers):
         parts[0] += f" ({count(sum(ledger.acknowledged_found or 0 for ledger in ledgers))} found)"
     if indeterminate := sum(ledger.indeterminate or 0 for ledger in ledgers):
-        parts.append(f"{count(indeterminate)} indeterminate")
+        parts.append(f"{count(indeterminate)} with an unknown outcome")
     if refused := sum(ledger.refused or 0 for ledger in ledgers):
         parts.append(f"{count(refused)} refused")
     if deletions := sum(ledger.deletions or 0 for ledger in ledgers):
         parts.append(some(deletions, "deletion"))
     if edits := sum(ledger.indeterminate_edits or 0 for ledger in ledgers):
-        parts.append(f"{count(edits)} indeterminate {'edit or deletion' if edits == 1 else 'edits or deletions'}")
+        parts.append(
+            f"{count(edits)} {'edit or deletion' if edits == 1 else 'edits or deletions'} with an unknown outcome"
+        )
     return ", ".join(parts)
 
 
@@ -96,7 +106,7 @@ def kept_text(verdict: StoredVerdict) -> str:
     """Such as `0 of 145 acknowledged writes`; "" if no check has counted them."""
     if not (losses := verdict.losses):
         return ""
-    none = "none proven" if losses.at_least and not losses.lost else count(losses.lost)
+    none = "none seen" if losses.at_least and not losses.lost else count(losses.lost)
     ledgers = [ledger for ledger in verdict.ledgers.values() if not ledger.follows]
     totals = {
         "write": sum(ledger.acknowledged or 0 for ledger in ledgers),

@@ -12,7 +12,7 @@ from swarmproof.judge.checks.performance.limits import BEFORE
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import SPIKE, FaultRecord
 from swarmproof.records.run.load_info import LoadInfo
 
 #: A smaller drop is not mentioned, and neither is one within so many standard deviations of a random count.
@@ -24,13 +24,13 @@ def lowered_load_text(faults: Sequence[FaultRecord], load: LoadInfo, latency: La
     if (share := lowest_share_sent(faults, load, latency)) is None:
         return ""
     return (
-        f"waiting users lowered the load by about {min(round(1 - share, 1), 0.99):.0%} during "
-        f"{'a' if faults[1:] else 'the'} {noun_for(faults)}, which a fixed rate would not do"
+        f"the users, who have no fixed rate, sent about {min(round(1 - share, 1), 0.99):.0%} fewer requests during "
+        f"{'a' if faults[1:] else 'the'} {noun_for(faults)}"
     )
 
 
 def noun_for(faults: Sequence[FaultRecord]) -> str:
-    return "spike" if faults and all(fault.is_scheduled_load for fault in faults) else "fault"
+    return "spike" if faults and all(fault.kind == SPIKE for fault in faults) else "fault"
 
 
 def lowest_share_sent(faults: Sequence[FaultRecord], load: LoadInfo, latency: LatencyStore) -> float | None:

@@ -1,9 +1,11 @@
 """What the faults were and how long the recovery took, in a few words."""
 
+from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.availability.fault_words import fault_title
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
 from swarmproof.judge.outages.detection import IN_TURN
@@ -15,7 +17,9 @@ from swarmproof.judge.outages.recovery import (
     UserRecovery,
     seconds_text,
 )
+from swarmproof.records.run.deploys import MIGRATION
 from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.wording import (
@@ -36,6 +40,16 @@ _DONE: Final = {
     "partition": "cut off",
     "power": "powered off",
     "restart": "restarted",
+}
+#: What the affected users had.
+_TROUBLES: Final[dict[str, str]] = {
+    InterruptionKind.FAILURE: "failed requests",
+    InterruptionKind.WAIT: "long waits",
+    InterruptionKind.CONNECTION: "lost connections",
+    InterruptionKind.REDIRECT: "new redirects",
+    InterruptionKind.PUSH: "gaps in pushes",
+    InterruptionKind.GAP: "gaps in pushes",
+    InterruptionKind.SILENCE: "long pauses",
 }
 
 
@@ -74,7 +88,7 @@ def users_of(contents: Contents, fault: FaultRecord | None = None) -> UserRecove
 def users_text(contents: Contents, fault: FaultRecord) -> str:
     """Describe the `users_of` a fault; "" if none was counted. A brief wait can be an outage, and count for no user."""
     users = users_of(contents, fault)
-    if not (users and users.has_victims):
+    if not (users and _is_worth_counting(contents, users)):
         return ""
     recovery = recovery_time(contents)
     text = describe_users(users, recovery_of_fault(fault, recovery).after_s)
@@ -82,38 +96,49 @@ def users_text(contents: Contents, fault: FaultRecord) -> str:
     return f"{text}; the replies stayed slow" if is_still_slow else text
 
 
-def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_timeouts: bool = False) -> str:
-    """Such as `14 of 20 users were affected, and all were served again`.
+def _is_worth_counting(contents: Contents, users: UserRecovery) -> bool:
+    """Under a rate, users only carry the tasks: most are idle, and too new to show that a wait was unusual."""
+    has_lasted = users.unserved or users.waiting or users.reconnected or users.failed_visits
+    return bool(has_lasted or (users.affected and not contents.info.load.rate_groups))
 
-    Beside a recovery time, when they were served is mentioned only if that was later, and with the reason.
+
+def describe_users(users: UserRecovery, recovery_s: float | None = None, *, has_timeouts: bool = False) -> str:
+    """Such as `14 of 20 users had failed requests, and all recovered`.
+
+    Beside a recovery time, when they recovered is mentioned only if that was later, and with the reason.
     """
     visits = [f"{count(users.failed_visits)} of {some(users.visits, 'visit')} failed"] * bool(users.failed_visits)
     if not users.affected:
         return "".join(visits)
     outcomes = []
     if users.served_again and users.after_s is not None:
-        everyone = "it was" if users.affected == 1 else "all were"
-        who = everyone if users.served_again == users.affected else _were(users.served_again)
+        everyone = "it" if users.affected == 1 else "all"
+        who = everyone if users.served_again == users.affected else count(users.served_again)
         when = ""
         if recovery_s is None:
             when = f" within {seconds_text(users.after_s)}"
         elif users.after_s > recovery_s + PRECISE_S:
-            waits = "timeouts" if has_timeouts else "waits"
-            when = f" (within {seconds_text(users.after_s)}, which includes the users' own {waits})"
-        outcomes.append(f"{who} served again{when}")
+            waits = "timeouts" if has_timeouts else "pauses"
+            when = f" within {seconds_text(users.after_s)}, including the script's {waits}"
+        outcomes.append(f"{who} recovered{when}")
     if users.redirected:
         outcomes.append(f"{_were(users.redirected)} redirected to {name_some(users.redirected_to, 2)} from then on")
     if others := users.unserved - users.redirected:
-        outcomes.append(f"{_were(others)} never served again")
+        outcomes.append("none recovered" if others == users.affected else f"{count(others)} did not recover")
     if users.waiting:
         outcomes.append(f"{_were(users.waiting)} still waiting for a push")
     if users.reconnected:
         outcomes.append(f"{count(users.reconnected)} reconnected but received nothing more")
     if rest := users.affected - users.served_again - users.unserved - users.waiting - users.reconnected:
-        outcomes.append(f"{count(rest)} left or did not ask again")
-    verb = "was" if users.affected == 1 else "were"
-    affected = f"{count(users.affected)} of {some(users.present, 'user')} {verb} affected"
+        outcomes.append(f"{count(rest)} left or sent nothing more")
+    affected = f"{count(users.affected)} of {some(users.present, 'user')} had {_troubles(users)}"
     return "; ".join([*visits, f"{affected}{': ' if outcomes[1:] else ', and '}{', '.join(outcomes)}"])
+
+
+def _troubles(users: UserRecovery) -> str:
+    found = dict.fromkeys(words for kind, words in _TROUBLES.items() if kind in users.interruptions)
+    *others, last = found or ["interruptions"]
+    return f"{', '.join(others)} or {last}" if others else last
 
 
 def _were(number: int) -> str:
@@ -124,7 +149,9 @@ def recovery_text(contents: Contents) -> str:
     """Give the recovery time, and then say what became of the users; "" if neither was measured."""
     time, users, faults = recovery_time(contents), users_of(contents), injected(contents)
     requests = recovery_time_text(contents)
-    if not (users and users.has_victims and (requests or users.unserved)):
+    if requests and slowest_recovery(contents).after_s and len(faults) == 1:
+        requests = "; ".join([requests, *_course_of(faults[0])])
+    if not (users and _is_worth_counting(contents, users) and (requests or users.unserved)):
         return requests
     if users.reconnected and not users.unserved and only_holds(contents.with_warm_up or contents.latency):
         return requests  # a connection is all that they want
@@ -133,8 +160,25 @@ def recovery_text(contents: Contents) -> str:
     return "; ".join(filter(None, [requests, "in the worst fault, " * (len(faults) > 1) + text]))
 
 
+def _course_of(fault: FaultRecord) -> Iterator[str]:
+    """Yield how long the fault itself took, which is part of the recovery time."""
+    if fault.healed_ns is None or fault.error or fault.ended_early:
+        return
+    since_ns = fault.requested_ns
+    if fault.deploy and (migration := fault.deploy.phase(MIGRATION)) and migration.to_ns:
+        since_ns = migration.to_ns
+        yield f"the migration took {seconds_text((migration.to_ns - migration.from_ns) / NS_PER_S)}"
+    took = seconds_text((fault.healed_ns - since_ns) / NS_PER_S)
+    if fault.kind in IN_TURN:
+        yield f"{fault_title(fault)} lasted {took}"
+    elif fault.ends_nodes:
+        yield f"{fault.victims} {'were' if fault.members[1:] else 'was'} ready again after {took}"
+    else:
+        yield f"the fault lasted {took}"
+
+
 def recovery_time_text(contents: Contents) -> str:
-    """Such as `every request worked again within 5.38 s`; "" if that was not measured."""
+    """Such as `every request worked again within 5.38 s of the kill of app`; "" if that was not measured."""
     time, slowest, faults = recovery_time(contents), slowest_recovery(contents), injected(contents)
     if time.after_s is None or slowest.after_s is None or not faults:
         return ""
@@ -152,13 +196,15 @@ def recovery_time_text(contents: Contents) -> str:
         text += since_each_start(slowest)
     elif faults[1:]:
         text += f" of each of the {len(faults)} faults"
-    elif time.first_after_s:
-        notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
+    else:
+        text += f" of {'' if faults[0].ends_nodes else 'the start of '}{fault_title(faults[0])}"
+        if time.first_after_s:
+            notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
     if time.too_rare:
         notes.append(f"too rare to judge, or not sent again: {name_some(time.too_rare, 2)}")
     text += f" ({'; '.join(filter(None, notes))})" * any(notes)
     if time.timed_out_s > slowest.after_s + _LONG_WAIT_S:
-        text += f", but some users waited in vain for a reply until {seconds_text(time.timed_out_s)} after the fault"
+        text += f"; some requests hung until {seconds_text(time.timed_out_s)} after the fault began, and then failed"
     if time.is_unplanned:
         text += f"; a recovery limit also counts an outage without a fault, of up to {seconds_text(time.after_s)}"
     return text
@@ -190,13 +236,12 @@ def _times(number: int) -> str:
 
 
 def fault_story(contents: Contents, *, has_recovered: bool) -> str:
-    """Such as `server was killed once, and was back within 6.87 s`; "" without a fault."""
+    """Such as `postgres was killed once, and requests worked again within 6.87 s`; "" without a fault."""
     if not (faults := injected(contents)):
         return ""
     first, kinds = faults[0], list(dict.fromkeys(fault.kind for fault in faults))
     victims = {name for fault in faults for name in fault.members or [fault.target]}
-    is_simple = len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy
-    if is_simple:
+    if len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy:
         story = f"{first.victims} was {_DONE[first.kind]} {_times(len(faults))}"
     elif kinds == [SPIKE]:
         story = f"the load spiked {_times(len(faults))}"
@@ -206,6 +251,8 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         story = f"{some(len(faults), 'fault')} were injected ({name_some(kinds)})"
     elif first.deploy and first.deploy.changes:
         story = f"a new version of {first.deploy.service} was deployed"
+    elif first.kind == "command" and first.how:
+        story = f"the command {first.how} ran at {contents.fault_at_s(first):.1f} s"
     else:
         story = what_happened(first, contents.fault_at_s(first))
     after_s = slowest_recovery(contents).after_s
@@ -213,16 +260,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         return story
     if not after_s:
         return f"{story}, without an outage"
-    # After a failover the requests work before the victim is back, and after a restart of its clients much later.
-    is_back = is_simple and all(_was_restarted_within(fault, after_s) for fault in faults)
     resumed = f"requests {recovered_words(slowest_recovery(contents))}"
     if only_holds(contents.with_warm_up or contents.latency):
         resumed = "the users reconnected"
-    return f"{story}, and {'was back' if is_back else resumed} within {seconds_text(after_s)}"
-
-
-def _was_restarted_within(fault: FaultRecord, time_s: float) -> bool:
-    away_s = fault.times.away_s
-    if fault.healed_ns is None or away_s is None:
-        return False
-    return away_s <= time_s <= 2 * (fault.healed_ns - fault.requested_ns) / NS_PER_S
+    return f"{story}, and {resumed} within {seconds_text(after_s)}"

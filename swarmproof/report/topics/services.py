@@ -44,7 +44,7 @@ def fault_logs(run: RunDirectory, fault: FaultRecord, start_ns: int) -> list[dic
     logs = []
     targets = fault.members
     for one in sorted(read_excerpts(run, fault.id), key=lambda one: (one.service not in targets, not one.during)):
-        parts = {"Before the fault": one.before, "During the fault": one.during, "After healing": one.after}
+        parts = {"Before the fault": one.before, "During the fault": one.during, "After the fault": one.after}
         logs.append(
             {
                 "service": one.service,

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 _AT_THE_END: Final = frozenset(
     {LASTING_OUTAGE, NO_RECOVERY, LASTING_SLOWDOWN, OPEN_OUTAGE, OPEN_SLOWDOWN, UNSERVED_USERS}
 )
-NOWHERE: Final = "at no service that sockets show: no calls stayed unanswered for long"
+NOWHERE: Final = "at none of the services: their sockets showed no call that stayed unanswered for long"
 
 
 def load_period(contents: "Contents") -> Period:
@@ -133,12 +133,12 @@ def waiting_text(waiting: Waiting) -> str:
         callee = "it" if multiplied.hop.callee == waiting.service else multiplied.hop.callee
         factor = multiplied.load_factor
         users = (
-            "although the users send as many"
+            "although the users sent as many"
             if 0.8 <= factor <= 1.25
-            else f"while the users send {factor:.1f} times as many"
+            else f"while the users sent {factor:.1f} times as many"
         )
         rates = f"about {_rounded(multiplied.calls_per_s)} calls/s ({_rounded(multiplied.before_per_s)} before)"
-        clauses.append(f"{caller_name(multiplied.hop.caller)} sends {callee} {rates}, {users} as before")
+        clauses.append(f"{caller_name(multiplied.hop.caller)} sent {callee} {rates}, {users} as before")
     if waiting.onward:
         clauses.append(_onward_text(waiting.onward, waiting.service))
     return "; ".join(clauses)
@@ -148,26 +148,26 @@ def _rounded(number: float) -> str:
     return count(round(number))
 
 
-def _calls_are(number: float) -> str:
-    return "1 call is" if round(number) <= 1 else f"{_rounded(number)} calls are"
+def _calls_were(number: float) -> str:
+    return "1 call was" if round(number) <= 1 else f"{_rounded(number)} calls were"
 
 
 def _unanswered_text(now: HopFigures, before: HopFigures | None) -> str:
-    text = f"{_calls_are(now.unanswered)} unanswered on average"
+    text = f"{_calls_were(now.unanswered)} unanswered on average"
     text += "" if before is None else f" ({_rounded(before.unanswered)} before)"
     text += f", the oldest for {in_words(now.oldest_s)}"
     if round(now.unaccepted) and 2 * now.unaccepted >= now.unread:
-        text += f", and it has not accepted {_rounded(now.unaccepted)} of their connections"
+        text += f", and it had not accepted {_rounded(now.unaccepted)} of their connections"
     elif round(now.unread):
-        text += f", and it has not read {_rounded(now.unread)} of them"
-    return text + (f"; the callers of {_rounded(now.gone)} have gone" if round(now.gone) else "")
+        text += f", and it had not read {_rounded(now.unread)} of them"
+    return text + (f"; the callers of {_rounded(now.gone)} had given up" if round(now.gone) else "")
 
 
 def _lock_clauses(store: StoreActivity | None) -> Iterator[str]:
     if store and (waiting := store.waiting_for_locks):
         tables = sorted(filter(None, store.lock_waits), key=store.lock_waits.__getitem__, reverse=True)
         where = f" on {name_some(tables, 2)}" if tables else ""
-        yield f"up to {count(waiting)} {'waits' if waiting == 1 else 'wait'} for a lock{where}"
+        yield f"up to {some(waiting, 'query')} waited for a lock{where}"
 
 
 def _onward_text(onward: Onward, service: str) -> str:
@@ -175,11 +175,11 @@ def _onward_text(onward: Onward, service: str) -> str:
     waiting = round(figures.unanswered - figures.gone)
     longest = f", for up to {in_words(figures.oldest_s)}" if waiting and callee != service else ""
     if not onward.constant:
-        return f"{caller} itself awaits {some(max(waiting, 1), 'reply')} from {callee}{longest}"
-    text = f"the connections from {caller} to {callee} stood at {count(onward.constant)}"
+        return f"{caller} itself awaited {some(max(waiting, 1), 'reply')} from {callee}{longest}"
+    text = f"{caller} had a constant {some(onward.constant, 'connection')} to {callee}"
     if onward.store and onward.store.connections:
         states = sorted(onward.store.connections.items(), key=lambda state: state[1], reverse=True)
-        return f"{text} ({callee} has {', '.join(f'{count(number)} {state}' for state, number in states[:2])})"
+        return f"{text} ({callee} reported {', '.join(f'{count(number)} {state}' for state, number in states[:2])})"
     return text if callee == service else f"{text}, and {count(waiting)} of them awaited a reply{longest}"
 
 

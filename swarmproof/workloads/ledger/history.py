@@ -72,9 +72,9 @@ class ReadProblem(Enum):
         """`detail` is what the reader reported."""
         match self:
             case ReadProblem.PROOF_FAILED:
-                return (detail or Message("the proof did not finish")).with_prefix(f"{subject} was not proved: ")
+                return (detail or Message("it did not finish")).with_prefix(f"{subject} failed its initial check: ")
             case ReadProblem.NOT_PROVED:
-                return Message(f"{subject} was not proved on an acknowledged write")
+                return Message(f"{subject} was never seen to return an acknowledged write")
             case ReadProblem.NOT_READ:
                 return Message("there was no final read")
             case ReadProblem.READ_FAILED:

@@ -53,7 +53,7 @@ def test_a_fault_that_was_not_healed_makes_the_run_unknown(tmp_path: Path) -> No
     kill.error = "n1 did not come back: it ended with exit code 1"
     check = judge(write_run(tmp_path, history, faults=[kill], start_ns=START_NS)).check("faults")
     assert check.verdict == UNKNOWN
-    assert "was not healed as planned: n1 did not come back" in check.reason
+    assert "was not undone as planned: n1 did not come back" in check.reason
 
 
 @pytest.mark.further

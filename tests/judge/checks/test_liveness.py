@@ -33,7 +33,7 @@ LATE = put("late", 20 * S, 20 * S + MS)
 
 def test_a_write_that_nobody_tried_in_time_convicts_nobody(tmp_path: Path) -> None:
     check = liveness(tmp_path, [BEFORE, LATE])
-    assert (check.verdict, check.reason) == (UNKNOWN, "no write was tried in the 10 s after the last heal")
+    assert (check.verdict, check.reason) == (UNKNOWN, "no write was tried in the 10 s after the restart of n1")
 
 
 @pytest.mark.parametrize(
@@ -78,6 +78,6 @@ def test_final_reads_long_after_the_load_do_not_lengthen_the_watch(tmp_path: Pat
     check = liveness(tmp_path, history, load_ends_s=6)
     assert (check.verdict, check.reason) == (
         UNKNOWN,
-        "no write succeeded after the last heal, but the load ended 2.0 s after it",
+        "no write succeeded after the restart of n1, but the load ended 2.0 s later",
     )
     assert liveness(tmp_path, history, load_ends_s=15).verdict == INVALID

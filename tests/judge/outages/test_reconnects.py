@@ -252,11 +252,11 @@ def test_a_connection_error_without_a_failed_request_has_its_own_next_step():
 
 
 @pytest.mark.parametrize("status", [401, 500])
-def test_the_next_step_after_a_restart_depends_on_whom_the_server_blames(status):
+def test_the_result_after_a_restart_says_whom_the_server_blames(status):
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
     for _ in range(170):
         load.evidence.note_failed_status(CALL, status)
-    assert ("4xx" in liveness.check(load.case()).next_step) == (status == 401)
+    assert ("4xx" in liveness.check(load.case()).reason) == (status == 401)
 
 
 def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
@@ -265,7 +265,7 @@ def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
         load.evidence.note_failed_status(CALL, 404)
     check = liveness.check(load.case())
     assert check.verdict == INVALID
-    assert "4xx" not in check.next_step
+    assert "4xx" not in check.reason
 
 
 @pytest.mark.parametrize(("status", "answer"), [(200, Value.UNKNOWN), (500, Value.YES)])

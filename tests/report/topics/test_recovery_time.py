@@ -107,7 +107,7 @@ def test_an_outage_without_a_fault_is_not_given_as_the_recovery_from_one(tmp_pat
     assert recovery_time(contents).after_s == limit.measured == pytest.approx(5, abs=0.1)
     assert slowest_recovery(contents).after_s == pytest.approx(1, abs=0.1)
     times_s = re.findall(r"[\d.]+(?= s)", summary_of(contents).rows[2].text)
-    assert times_s == [f"{slowest_recovery(contents).after_s:.2f}", f"{limit.measured:.2f}"]
+    assert times_s[:2] == [f"{slowest_recovery(contents).after_s:.2f}", f"{limit.measured:.2f}"]
 
 
 @pytest.mark.parametrize("kinds", [[LATE], [PAYLOAD], [LATE, PAYLOAD]])

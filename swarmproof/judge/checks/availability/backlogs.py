@@ -20,7 +20,7 @@ from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.workloads import installed
 
-_RUN_LONGER: Final = "let the load go on after the heal; without a run time it lasts until this is decided"
+_RUN_LONGER: Final = "let the load go on after the fault; without a run time it lasts until this is decided"
 #: Why the recovery is undecided, and the next step.
 _UNDECIDED: Final = {
     Course.FALLING: ("was still catching up when the load ended", _RUN_LONGER),
@@ -87,7 +87,7 @@ def _observation(case: Case, name: str, backlog: Backlog) -> Observation:
     if backlog.course is Course.STAYS:
         kind, text = NO_RECOVERY, f"did not catch up: {delays}"
         step = (
-            f"check that the workers of {name} run, and can do more than the load asks of them; "
+            f"see the delay of {name} in the report's timeline; "
             f"if the delay is acceptable, add {tolerate_options('late', [name])}"
         )
     elif backlog.course is Course.LATE:

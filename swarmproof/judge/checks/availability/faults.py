@@ -93,7 +93,7 @@ def assess(case: Case) -> Assessment:
             gaps.append(Finding.from_message(NAME, UNKNOWN, gap).with_prefix(f"{_title(case, fault)} "))
         if fault.took_effect and fault.error:  # the system that was judged was not whole
             detail |= {"error": fault.error, "ended_early": fault.ended_early}
-            text = f"{_title(case, fault)} was not healed as planned: {fault.error_line}"
+            text = f"{_title(case, fault)} was not undone as planned: {fault.error_line}"
             observed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
         if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
             skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
@@ -234,7 +234,7 @@ def _shortfall_of_spike(fault: FaultRecord) -> Message | None:
     if share >= 1 - MAX_MISSING_SHARE:
         return None
     step = "give a rate more users, or add workers; with fixed users, see why the added ones ended"
-    return Message(f"was not delivered: the generator sent only {share:.0%} of it in time", step)
+    return Message(f"was not delivered: the load generator sent only {share:.0%} of it in time", step)
 
 
 def _due_ns(fault: FaultRecord) -> int:

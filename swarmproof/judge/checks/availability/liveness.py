@@ -22,6 +22,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import outages as outages_module
+from swarmproof.judge.checks.availability.fault_words import end_in_words, end_of, fault_title
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
@@ -233,7 +234,9 @@ def _shown_recovery(
     """No name failed to recover. Return what shows a recovery, and the observations that put it in doubt."""
     if working:
         is_healed = case.impacts[-1].healed_s < latency.span().end_s
-        when = "again after the faults" if is_healed else "when the load ended, before the last heal"
+        when = (
+            "again after the faults" if is_healed else f"when the load ended, before {end_in_words(case.impacts[-1])}"
+        )
         finding = Finding.of(NAME, VALID, f"{plural(len(working), 'request name')} worked {when}")
         shortage = case.outages.closing.shortage
         return finding, [_observation_of(_unproven(case, shortage))] if shortage else []
@@ -260,13 +263,11 @@ def _deadlines_without_load(case: Case) -> Iterator[Observation]:
         if case.info.load.ended_by_schedules and requests.end_s < deadline_s < impact.next_s:
             text = "every class was done before the recovery deadline"
         elif is_healed and requests.planned.is_silent((), impact.healed_s, deadline_s):
-            text = "no class was to work between the heal and the recovery deadline"
+            text = "no class was to work between the end and the recovery deadline"
         else:
             continue
         step = outages_module.work_beyond_deadline(case, impact, "a class")
-        yield Observation(
-            UNPROVEN_RECOVERY, "", f"{text} of {impact.fault.kind} {impact.fault.victims}", next_step=step
-        )
+        yield Observation(UNPROVEN_RECOVERY, "", f"{text} of {fault_title(impact.fault)}", next_step=step)
 
 
 def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]:
@@ -277,7 +278,7 @@ def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]
                 "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
                 f"sold out, add {tolerate_options('unrecovered', [ledger])}"
             )
-        yield Finding.of(OPEN_OUTAGE, UNKNOWN, _why_open(ledger, was_tried), step, subject=ledger)
+        yield Finding.of(OPEN_OUTAGE, UNKNOWN, _why_open(case, ledger, was_tried), step, subject=ledger)
 
 
 def _examined(case: Case, latency: LatencyStore, writes: WriteRecovery | None) -> Examined:
@@ -303,17 +304,17 @@ def doubts_of_writes(case: Case) -> Iterator[tuple[float, Message]]:
     accounting, last = Accounting(case), case.impacts[-1]
     for ledger, was_tried in open_ledgers(case, case.impacts):
         if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
-            yield math.inf, Message(_why_open(ledger, was_tried))
+            yield math.inf, Message(_why_open(case, ledger, was_tried))
     writes = recovery_of_writes(case, last.bound_s)
     if writes and (found := writes.finding).effect in FAILING and not accounting.explanation(_observation_of(found)):
         why = Message(found.sentence, found.next_step, found.full_text)
         yield last.healed_s - last.begin_s + writes.first_after_s, why
 
 
-def _why_open(ledger: str, was_tried: bool) -> str:
+def _why_open(case: Case, ledger: str, was_tried: bool) -> str:
     if was_tried:
         return f"writes to {ledger} had not recovered when the load ended"
-    return f"no write to {ledger} was sent after the last heal"
+    return f"no write to {ledger} was sent after {end_in_words(case.impacts[-1])}"
 
 
 def _unproven(case: Case, sentence: str) -> Finding:
@@ -327,9 +328,9 @@ def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], 
     if rare := _too_rare(case):
         yield f"recovery of {_named(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:
-        yield "requests after the last heal: the load ended first"
+        yield f"requests after {end_in_words(case.impacts[-1])}: the load ended first"
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
-        yield "ledger writes after the last heal: none was acknowledged"
+        yield f"ledger writes after {end_in_words(case.impacts[-1])}: none was acknowledged"
 
 
 def _too_rare(case: Case) -> list[str]:
@@ -426,7 +427,8 @@ def _describe_together(case: Case, impact: Impact, names: Sequence[str]) -> str:
     requests = case.outages.requests
     members = {member for name in names for member in requests.subjects.get(name, [name])}
     late = requests.timeline(sorted(members)).between(impact.deadline_s, impact.next_s)
-    counted = f": {late.failed} of their {plural(sum(late), 'request')} after the deadline failed"
+    when = f"more than {impact.bound_s:g} s after {end_in_words(impact)}"
+    counted = f": {late.failed} of their {plural(sum(late), 'request')} failed {when}"
     return f"{_named(names)} did not recover{counted if late.failed else ''}"
 
 
@@ -450,12 +452,12 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
 
 def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
     """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
-    healed = [fault.healed_ns for fault in case.fault_periods if fault.healed_ns is not None]
+    healed = {fault.healed_ns: fault for fault in case.faults if fault.took_effect and fault.healed_ns is not None}
     call, ret, is_ok = _writes(case)
     if not healed or not len(call):
         return None
     last, stalls = max(healed), case.outages.requests.latency.evidence.stalls
-    bound_ns = int(bound_s * NS_PER_S)
+    bound_ns, end = int(bound_s * NS_PER_S), end_of(healed[last])
     # A write that had waited through the outage counts as well as a new one.
     ended_after = (ret >= last) & (ret != NEVER)
     after = (call >= last) | ended_after
@@ -477,32 +479,32 @@ def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
         evidence["first_write_after_s"] = round(took_s, 3)
     watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
     if took_s <= bound_s:
-        finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after the last heal")
+        finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after {end}")
     elif is_after_load or watched_s * NS_PER_S < chance_ns:
-        finding = Finding.of(NAME, NOT_APPLICABLE, "the load ended with the last heal, or before it")
+        finding = Finding.of(NAME, NOT_APPLICABLE, f"the load did not go on after {end}")
     elif took_s - stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
-        text = f"no write succeeded within {bound_s:g} s of the last heal, but the generator stalled then"
+        text = f"no write succeeded in the {bound_s:g} s after {end}, but the load generator stalled then"
         finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, text, REPEAT_WITHOUT_STALLS, subject=_WRITES)
     elif tried:
-        finding = _failed_writes(case, tried, took_s, watched_s, bound_s)
+        finding = _failed_writes(case, tried, took_s, watched_s, bound_s, end=end)
     else:
-        when = "after the last heal" if not after.any() else f"in the {bound_s:g} s after the last heal"
+        when = f"after {end}" if not after.any() else f"in the {bound_s:g} s after {end}"
         step = outages_module.how_to_decide(case) if watched_s < bound_s else "add users, or let them write more often"
         finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"no write was tried {when}", step, subject=_WRITES)
     return WriteRecovery(finding, evidence, int(np.count_nonzero(after)), round(took_s, 3))
 
 
-def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, bound_s: float) -> Finding:
+def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, bound_s: float, *, end: str) -> Finding:
     """Judge writes of which none succeeded within the bound. `took_s` is infinite if none did later."""
     if watched_s < bound_s:
-        text = f"no write succeeded after the last heal, but the load ended {max(watched_s, 0):.1f} s after it"
+        text = f"no write succeeded after {end}, but the load ended {max(watched_s, 0):.1f} s later"
         return replace(_unproven(case, text), subject=_WRITES)
-    text = f"no write succeeded within {bound_s:g} s of the last heal, though {tried} were tried"
+    text = f"no write succeeded in the {bound_s:g} s after {end}, though {tried} were tried"
     uses_script_client = case.workloads == [LEDGER]
     if uses_script_client and (cause := case.impacts[-1].script_cause(case.outages.requests.latency, "")):
         return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"{text}, but {cause.omission.value.text}", subject=_WRITES)
     if took_s < math.inf:
-        late = outages_module.late_recovery(took_s, bound_s).with_prefix("writes ")
+        late = outages_module.late_recovery(took_s, bound_s, end).with_prefix("writes ")
         return Finding.from_message(LATE_RECOVERY, INVALID, late, subject=_WRITES)
     return Finding.of(NO_RECOVERY, INVALID, f"{text}: the store did not recover", subject=_WRITES)
 

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
 from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, logout_behind, never_served
@@ -40,7 +41,6 @@ from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.faults import SPIKE
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.phases import ABORTED, BY_HAND
 
@@ -63,6 +63,7 @@ _REPORT_FAILURES: Final = (
 )
 _LIMIT_WAITS: Final = "to fail on such waits, add a limit such as --threshold 'p95 < 1s'"
 _WHY_QUIET: Final = "see in the server's log why it stopped sending on these streams"
+_REFUSED: Final = "could not connect"
 _TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
 
@@ -107,7 +108,9 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         text = f"did not recover in time, but {cause.omission.value.text}"
         return Message(text, "let the script connect and log in again after a lost connection", details=text)
     if outage.has_stall_at_deadline:
-        return Message("was not seen to recover by the deadline, but the generator stalled then", REPEAT_WITHOUT_STALLS)
+        return Message(
+            "was not seen to recover by the deadline, but the load generator stalled then", REPEAT_WITHOUT_STALLS
+        )
     if outage.has_planned_silence:
         text = "had not recovered when the Load of its class paused or ended"
         return Message(text, work_beyond_deadline(case, impact, "that class"))
@@ -129,34 +132,45 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     if outage.state is State.FAILS:
         after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
         end = end_in_words(impact)
-        seen = f"it {outage.reason}" if outage.reason else f"still failing or unanswered {after_s:.0f} s after {end}"
+        seen = f"it {_last_symptom(case, outage)} {after_s:.0f} s after {end}"
+        if outage.reason:
+            seen = f"it {outage.reason} after {end}"
         step = "see in the server's log why it still fails"
         if _has_quiet_streams(outage):
             seen, step = f"its streams still lacked events {after_s:.0f} s after {end}", _WHY_QUIET
         if _are_rejected(case, names, impact):
-            step = "they get a 4xx status: keep the logins and data that they need, or let the script log in again"
+            seen, step = f"{seen}, with a 4xx status", SEE_EXAMPLES
         if _is_overloaded(case, names, impact.deadline_s, impact.stop):
-            step = f"the server calls itself overloaded since the fault; if it is right, {LOWER_LOAD}"
+            seen, step = f"{seen}; the server's replies said that it was overloaded", LOWER_LOAD
         if all(other.stuck_since_s is not None for other in alike):
-            seen = f"requests sent before the heal were still unanswered {after_s:.0f} s after it"
+            seen = f"requests sent before {end} were still unanswered {after_s:.0f} s later"
             step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
         was_cut_short = end_s < impact.deadline_s + LATE_WATCH_S and case.info.ending.cap_s is None
         if was_cut_short and not outage.has_resumed:  # the server may still have been starting
-            step += f"; if it may only be slow, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
+            step += f"; to see whether it recovers later, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
         return Message(f"did not recover: {seen}", step)
     if end_s >= last.deadline_s:
-        step = f"see in the server's log why it fails; if that may be usual, {how_to_decide(case)}"
+        step = SEE_EXAMPLES if outage.failed else "see in the server's log why it stopped answering"
         pushes = case.outages.requests.latency.rows_in(Role.PUSH)
         if outage.has_ceased and any(impact.outages.get(name) is outage for name in pushes):
             step = "see in the server's log why it stopped pushing"
         elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
         elif _has_quiet_streams(outage):
-            return Message("had streams that got no more events, so its recovery is not shown", _WHY_QUIET)
-        return Message(f"{outage.reason or 'failed or hung'}, so its recovery is not shown", step)
-    when = f"{end_s - last.healed_s:.1f} s after the last heal (the deadline is {last.bound_s:g} s)"
-    when = when if end_s > last.healed_s else "before the fault was healed"
+            return Message(f"had streams that got no more events after {end_in_words(impact)}", _WHY_QUIET)
+        seen = outage.reason or _last_symptom(case, outage)
+        return Message(f"was not seen to recover after {end_in_words(impact)}: it {seen}", step)
+    when = f"{end_s - last.healed_s:.1f} s after {end_in_words(last)} (the deadline is {last.bound_s:g} s)"
+    when = when if end_s > last.healed_s else f"before {end_in_words(last)}"
     return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
+
+
+def _last_symptom(case: Case, outage: Outage) -> str:
+    """Such as `still failed`. A request that hung may also have failed, when its client or a proxy gave up."""
+    symptom = _symptom(case, outage.incidents[-1]) if outage.incidents else HUNG
+    if symptom == HUNG and outage.failed:
+        return "still hung or failed"
+    return f"still {symptom}" if symptom in (FAILED, HUNG, _REFUSED) else "still got no reply"
 
 
 def logout_in(case: Case, impact: Impact, outage: Outage) -> Message | None:
@@ -180,12 +194,7 @@ def work_beyond_deadline(case: Case, impact: Impact, who: str) -> str:
     return f"let {who} work until {until_s} s, with longer stages or more iterations, or move the fault"
 
 
-def end_in_words(impact: Impact) -> str:
-    """Return the moment from which a deadline counts. Nothing is healed after a spike."""
-    return "the spike" if impact.fault.kind == SPIKE else "the heal"
-
-
-def late_recovery(after_s: float, bound_s: float, end: str = "the heal") -> Message:
+def late_recovery(after_s: float, bound_s: float, end: str = "the fault ended") -> Message:
     """Return the clause about a recovery that came so long after `end`."""
     return Message(
         f"recovered {after_s:.1f} s after {end}, later than the deadline of {bound_s:g} s",
@@ -200,7 +209,8 @@ def how_to_decide(case: Case) -> str:
     if case.info.ending.cause in (BY_HAND, ABORTED):
         return "let the load run until the recovery is decided"
     if any(fault.get("every") for fault in case.info.stored_plan.fault) and end_s < last.deadline_s:
-        return f"choose a -t that ends the load {last.bound_s + MIN_CLOSING_S:g} s after a heal, or list single faults"
+        after_s = last.bound_s + MIN_CLOSING_S
+        return f"choose a -t that ends the load {after_s:g} s after a fault has ended, or list single faults"
     if case.info.load.ended_by_schedules and end_s < last.deadline_s:
         return work_beyond_deadline(case, last, "a class")
     if last.healed_s >= end_s and is_automatic:
@@ -209,13 +219,13 @@ def how_to_decide(case: Case) -> str:
         return "add users, or inject the fault later, so that more requests can be compared"
     was_restarted = last.begin_s + (last.fault.times.away_s or math.inf) < end_s
     if last.healed_s >= end_s and not was_restarted:  # the heal was brought forward, so its time says too little
-        return f"leave out the run time, or let the load last {last.bound_s + LATE_WATCH_S:g} s beyond the heal"
+        return f"leave out the run time, or let the load last {last.bound_s + LATE_WATCH_S:g} s beyond the fault's end"
     until_s = last.deadline_s + MAX_CLOSING_S
     if end_s < last.deadline_s:
         whole = case.outages.closing.whole
         needed_s = WANTED * (last.begin_s - whole.begin_s) / max(whole.usual.ok, 1)
         until_s = min(until_s, last.deadline_s + MIN_CLOSING_S + needed_s)
-    return _run_until(case, until_s)
+    return f"to see whether it recovers, {_run_until(case, until_s)}"
 
 
 def _run_until(case: Case, at_s: float) -> str:
@@ -271,7 +281,9 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
                 text = f"{in_words(name)} had worked, then {_symptom(case, incident)} until its class was done"
                 message = Message(text, f"{SEE_EXAMPLES}; to see whether it recovers, let that class work for longer")
             else:
-                message = Message(text, _run_until(case, incident.end_s + case.recovery_bound_s), details=text)
+                longer = _run_until(case, incident.end_s + case.recovery_bound_s)
+                step = f"see in the server's log what happened at that time; to see whether it recovers, {longer}"
+                message = Message(text, step, details=text)
         yield Observation.from_message(
             kind, name, message, _ns(min(incident.first_s, incident.last_s)), _ns(incident.last_s)
         )
@@ -303,7 +315,7 @@ def _symptom(case: Case, incident: Incident) -> str:
         for name in connects
         for burst in latency.bursts(name)
     )
-    return "could not connect" if was_refused else HUNG
+    return _REFUSED if was_refused else HUNG
 
 
 def _describe(case: Case, incident: Incident) -> str:
@@ -398,7 +410,8 @@ def summary(case: Case, incidents: Sequence[Incident]) -> str:
         return f"{_describe(case, worst)} (up to {worst.length_s:.0f} s)"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
-    return f"longest unplanned outage {length_text(worst.at_least_s, worst.length_s)} ({in_words(worst.name)}{others})"
+    length = length_text(worst.at_least_s, worst.length_s)
+    return f"the longest unplanned outage lasted {length} ({in_words(worst.name)}{others})"
 
 
 class Recovery(NamedTuple):
@@ -468,7 +481,9 @@ def stall_in_recovery(case: Case) -> Message | None:
     periods += [(outage.begin_s, outage.end_s) for outage in case.unplanned_outages]
     stalls = {stall for period in periods for stall in case.outages.requests.latency.evidence.stalls.long(*period)}
     total_s = sum(stall.length_s for stall in stalls)
-    return Message(f"the generator stalled for {total_s:.2f} s meanwhile", REPEAT_WITHOUT_STALLS) if stalls else None
+    return (
+        Message(f"the load generator stalled for {total_s:.2f} s meanwhile", REPEAT_WITHOUT_STALLS) if stalls else None
+    )
 
 
 def _hangs_in_stalls(case: Case) -> Iterator[tuple[float, Message]]:
@@ -481,7 +496,10 @@ def _hangs_in_stalls(case: Case) -> Iterator[tuple[float, Message]]:
             )
             if (length_s := max(end_s - begin_s, begin_s - first_s)) >= HANGS_S and end_s > requests.warm_s:
                 hang = f"a hang of up to {length_s:.1f} s (from {max(case.seconds(_ns(first_s)), 0):.0f} s)"
-                yield length_s, Message(f"the generator stalled, which may have hidden {hang}", REPEAT_WITHOUT_STALLS)
+                yield (
+                    length_s,
+                    Message(f"the load generator stalled, which may have hidden {hang}", REPEAT_WITHOUT_STALLS),
+                )
 
 
 def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[float, Message]]:
@@ -514,7 +532,7 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
         if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
             step = f'if the users are only slow to start, set warm_up = "{_rounded_up(1.25 * to_s)}s" under [load]'
         elif incident.is_suspicion and latency.evidence.stalls.long(incident.begin_s, incident.end_s):
-            text, step = f"{text} or a stall of the generator", REPEAT_WITHOUT_STALLS
+            text, step = f"{text} or a stall of the load generator", REPEAT_WITHOUT_STALLS
         yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)
 
 

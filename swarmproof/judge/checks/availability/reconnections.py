@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.holding import holding_classes, peak_open, reconnected_in
 from swarmproof.judge.kinds import UNPROVEN_RECOVERY
 from swarmproof.judge.verdict import plural
@@ -53,6 +54,7 @@ def missing_reconnections(case: Case) -> Iterator[Observation]:
         text = f"not all {name} users were connected again by the recovery deadline or the end of the load"
         step = "let a task call self.client.connect() often, leave out the run time, and see the server's log"
         if drops := continued_drops(case).get(name):
-            text = f"the connections of {name} kept being dropped: {plural(drops, 'time')} after the last heal"
+            end = end_in_words(case.impacts[-1])
+            text = f"the connections of {name} kept being dropped: {plural(drops, 'time')} after {end}"
             step = "see in the server's log why it ended them"
         yield Observation(UNPROVEN_RECOVERY, name, text, next_step=step)

@@ -13,12 +13,14 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.fault_words import end_of
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.table import kind_of_observation
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.questions import NOTED
 from swarmproof.judge.verdict import VALID
 from swarmproof.records.run import old_texts
+from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.run.service_kinds import (
     CHANGED_WORKLOAD,
@@ -144,8 +146,9 @@ def _with_deadline(
     is_lasting = observation.kind in (UNHEALTHY, UNHEALTHY_AT_END) and to_ns - from_ns > within_s * NS_PER_S
     is_in_fault = any(begin <= from_ns <= end for begin, end, _ in windows)
     if missed:
-        fault, deadline = next(entry for entry in case.deadlines.items() if entry[1].at_ns == missed[0])
-        since_ns, since, within_s = deadline.healed_ns, f"the heal of {fault.title}", deadline.within_s
+        deadlines = ((fault, case.deadlines[FaultPeriod.of(fault)]) for fault in case.faults if fault.took_effect)
+        fault, deadline = next(entry for entry in deadlines if entry[1].at_ns == missed[0])
+        since_ns, since, within_s = deadline.healed_ns, end_of(fault), deadline.within_s
     elif is_lasting and not is_in_fault:
         since_ns, since = from_ns, "it became unhealthy"
     elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
@@ -163,7 +166,7 @@ def _with_deadline(
     kind, what, step = UNRECOVERED, f"never recovered in the {after_s:.1f} s of load after {since}", ""
     if back_ns < load_end_ns:
         kind, what = LATE_SERVICE, f"recovered {after_s:.1f} s after {since}, past the deadline of {within_s:g} s"
-        step = f"speed up its recovery, or set recovery_within_s = {math.ceil(_MARGIN * after_s)} in [evidence]"
+        step = f"if that is acceptable, set recovery_within_s = {math.ceil(_MARGIN * after_s)} under [evidence]"
     elif observation.kind == EXIT:
         step = f"see in the log of {observation.subject} why it exited"
     seen = observation.text

@@ -5,15 +5,17 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.message import Message
+from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability.outages import end_in_words, how_to_decide, late_recovery
+from swarmproof.judge.checks.availability.fault_words import end_in_words
+from swarmproof.judge.checks.availability.outages import how_to_decide, late_recovery
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
 from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
-from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.judge.verdict import INVALID, UNKNOWN, lasting
 
 _ADD_CAPACITY: Final = "add capacity, or let the server refuse excess load"
 _WITHOUT_FAULT: Final = "run the same load without the fault, to see whether it slows down anyway"
@@ -25,7 +27,7 @@ _DOUBTS: Final[dict[str, tuple[str, str]]] = {
         "the load was higher too",
         "keep the load level before and after the fault; if the overload is intended, add --tolerate overload",
     ),
-    SlowdownDoubt.BUSY_MACHINE: ("the generator stalled meanwhile", REPEAT_WITHOUT_STALLS),
+    SlowdownDoubt.BUSY_MACHINE: ("the load generator stalled meanwhile", REPEAT_WITHOUT_STALLS),
     SlowdownDoubt.UNSENT: ("its requests mostly waited to be sent", "add users or workers, or lower the rate"),
     SlowdownDoubt.EARLIER_RISE: ("its times were already rising before the fault", _WITHOUT_FAULT),
     SlowdownDoubt.LATE_BEGIN: ("it had been normal at the deadline", _WITHOUT_FAULT),
@@ -49,7 +51,7 @@ def slowdown_findings(case: Case) -> Iterator[Finding]:
 def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
     times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before"
     end = end_in_words(impact)
-    when = "at the end" if slow.after_s is None else "after the deadline"
+    when = "at the end of the load" if slow.after_s is None else f"more than {impact.bound_s:g} s after {end}"
     if slow.doubt == SlowdownDoubt.MINORITY:
         return Message(
             f"was still slow in {slow.slow_share:.0%} of its requests {when} (those had {times})",
@@ -67,10 +69,11 @@ def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
         late = late_recovery(after_s, impact.bound_s, end)
         return Message(f"stayed slow ({times}), and {late.sentence}", late.next_step)
     watched_s = min(case.outages.requests.end_s, impact.next_s) - impact.healed_s
-    text = f"did not recover: still slow {watched_s:.0f} s after {end} ({times})"
+    text = f"did not recover: it was still slow {watched_s:.0f} s after {end} ({times})"
     if slow.is_falling:
         longer = "run longer" if case.info.ending.cap_s is None else "raise recovery_within_s under [evidence]"
-        return Message(text, f"its times were falling; to time the recovery, {longer}")
+        text += "; its times were falling"
+        return Message(text, f"see in the server's log why it is still slow; to time the recovery, {longer}")
     return Message(
         text,
         "see in the server's log why it is still slow; if such times are acceptable, "
@@ -79,4 +82,4 @@ def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
 
 
 def _time_text(time_s: float) -> str:
-    return f"{time_s:.1f} s" if time_s >= 0.9995 else f"{1000 * time_s:.3g} ms"
+    return lasting(round(time_s * NS_PER_S))

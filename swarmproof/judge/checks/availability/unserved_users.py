@@ -11,6 +11,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
 from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
@@ -20,8 +21,8 @@ from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
-_UNSERVED_VISITORS: Final = "some visitors were still not served"
-_KEEP_SESSIONS: Final = "if the fault logged them out, keep the sessions or let the script log in again"
+_UNSERVED_VISITORS: Final = "some visitors did not recover"
+_KEEP_SESSIONS: Final = "if that is the login page, keep the sessions across the fault or let the script log in again"
 
 
 def unserved_users(case: Case) -> Iterator[Observation]:
@@ -76,9 +77,9 @@ def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
 
 
 def never_served(impact: Impact) -> str:
-    """Such as `5 of 10 users were never served again`; "" if there are none."""
+    """Such as `5 of 10 users did not recover`; "" if there are none."""
     if impact.users.unserved:
-        return f"{_share(impact, impact.users.unserved)} never served again"
+        return f"{_share(impact, impact.users.unserved)} did not recover"
     return _UNSERVED_VISITORS if any(not users.served_s for users in impact.unserved) else ""
 
 
@@ -86,7 +87,8 @@ def logout_behind(case: Case, impact: Impact, name: str) -> Message | None:
     """Describe the lasting redirects of the users that send a failing name. These may be why it fails."""
     if not (rows := redirected_senders(impact, name, case.outages.requests)):
         return None
-    who = _share(impact, impact.users.redirected) if impact.users.redirected else "visitors were"
+    count = impact.users.redirected
+    who = f"{_share(impact, count)} {'was' if count == 1 else 'were'}" if count else "visitors were"
     pages = name_some(sorted({row.destination for row in rows}), 2)
     return Message(f"{who} redirected to {pages} from the fault on", _KEEP_SESSIONS)
 
@@ -96,18 +98,18 @@ def _are_visitors(case: Case, row: Interruption) -> bool:
 
 
 def _share(impact: Impact, count: int) -> str:
-    return f"{count} of {plural(impact.users.present, 'user')} {'was' if count == 1 else 'were'}"
+    return f"{count} of {plural(impact.users.present, 'user')}"
 
 
 def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
     requests = case.outages.requests
     name = requests.subject_of(users.example.name)
     are_visitors = _are_visitors(case, users.example)
-    share = "some visitors were" if are_visitors else _share(impact, users.users)
+    share = "some visitors" if are_visitors else _share(impact, users.users)
     if users.served_s:
         return Message(
-            f"{share} without {name} until {users.served_s - impact.healed_s:.1f} s after "
-            f"the heal, later than the deadline of {impact.bound_s:g} s",
+            f"{name} did not work for {share} until {users.served_s - impact.healed_s:.1f} s after "
+            f"{end_in_words(impact)}, later than the deadline of {impact.bound_s:g} s",
             "see in the server's log what delayed them, or raise recovery_within_s under [evidence]",
         )
     symptom, step = _symptom(users, name, is_stream=users.example.name in requests.latency.evidence.streams.by_name)
@@ -115,17 +117,16 @@ def _describe(case: Case, impact: Impact, users: UnservedUsers) -> Message:
         if cause := impact.script_cause(requests.latency, users.example.name):
             step = cause.omission.value.text
         elif requests.end_s < impact.deadline_s and impact.healed_s < requests.end_s:
-            step = f"let the load outlast the recovery deadline, or {step}"
-    cause_name = "fault" if case.impacts else "outage"
+            step += "; to see whether they recover later, let the load outlast the recovery deadline"
+    end = end_in_words(impact)
     if are_visitors:
-        return Message(f"{_UNSERVED_VISITORS} after the {cause_name}: they {symptom}", step)
+        return Message(f"{_UNSERVED_VISITORS} after {end}: they {symptom}", step)
     if users.example.kind is InterruptionKind.PUSH and users.example.has_relapsed:  # some pushes did arrive
         who = "it" if users.users == 1 else "they"
-        return Message(f"{share} no longer served regularly after the {cause_name}: {who} {symptom}", step)
+        return Message(f"{share} did not fully recover after {end}: {who} {symptom}", step)
     who = "they" if users.users == impact.users.unserved else f"{users.users} of them"
-    return Message(
-        f"{never_served(impact)} after the {cause_name}: {'it' if impact.users.unserved == 1 else who} {symptom}", step
-    )
+    who = "it" if impact.users.unserved == 1 else who
+    return Message(f"{never_served(impact)} after {end}: {who} {symptom}", step)
 
 
 def _symptom(users: UnservedUsers, name: str, *, is_stream: bool) -> tuple[str, str]:

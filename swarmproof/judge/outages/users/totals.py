@@ -38,6 +38,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     staying = {name: load.classes[name] for name in classes if not load.classes[name].counts_failed_visits}
     present = sum((account.running for account in staying.values()), Counter[int]())
     unserved = sum((account.unserved & account.running for account in staying.values()), Counter[int]())
+    active = sum(account.active_users for account in staying.values())  # a rate may leave many without a task
     windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
     names: dict[str, list[str]] = defaultdict(list)
     for name in requests.latency.operations():
@@ -66,7 +67,8 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         impact.unserved = list(_unserved(impact, fates[window], staying))
         impact.waiting = list(_waiting(fates[window]))
         counted = [fate for fate in judged if fate.row.class_name in staying]
-        impact.users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, load)
+        users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, load)
+        impact.users = users | UserRecovery(present=max(min(users.present, active or users.present), users.affected))
         _add_bounds(window, fates[window], requests, impacts[0].begin_s)
 
 
@@ -154,6 +156,7 @@ def _count(impact: Impact, fates: Sequence[Fate], present: int, unserved_by_seco
         redirected_to=sorted({row.destination for row in redirected}),
         after_s=max((_took_s(impact, fate.row, fate.row.resumed_s or fate.served_s) for fate in served), default=None),
         at_least_s=max((_took_s(impact, fate.row, fate.row.last_s) for fate in served), default=None),
+        interruptions=sorted({str(fate.row.kind) for fate in fates}),
     )
 
 

@@ -85,7 +85,7 @@ class Audit:
         if ledger.read_problem is ReadProblem.PROOF_FAILED and asked.split_folders:
             detail = ledger.problem_detail.text if ledger.problem_detail else ""
             return Message(
-                f"the reader was not proved, possibly because swarmproof split a folder: {asked.split_folders[0]}",
+                f"the reader failed its initial check, and swarmproof had split a folder: {asked.split_folders[0]}",
                 f"mount the outer folder in both services; otherwise: {detail}",
             )
         if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):

@@ -130,7 +130,7 @@ def relative_to_fault(at_ns: int, asked: Asked) -> str:
         if before_s > 0:
             options.append((before_s, f"{before_s:.3f} s before {fault.title}"))
         elif after_s > 0:
-            options.append((after_s, f"{after_s:.3f} s after {fault.title} was healed"))
+            options.append((after_s, f"{after_s:.3f} s after the end of {fault.title}"))
         else:
             options.append((0.0, f"during {fault.title}"))
     return min(options)[1] if options else ""

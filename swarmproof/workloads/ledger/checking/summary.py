@@ -34,7 +34,7 @@ _NAMES: Final = {
     kinds.WRONG_CONTENTS: "wrong contents",
     kinds.REFUSED_EDITS: "refused edit",
 }
-_KEEP_WORK: Final = "keep accepted work durably until it is done, or raise within= if it is only slow"
+_KEEP_WORK: Final = "see in the application's log what became of those writes; to wait longer for them, raise within="
 _RESUME: Final = "keep messages for a client that reconnects, and have listen= resume after the last one that it got"
 
 

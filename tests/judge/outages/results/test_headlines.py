@@ -182,7 +182,7 @@ def test_all_names_together_can_show_a_recovery():
 def test_a_heal_after_the_load_is_listed_as_not_checked(healed_s):
     check = checked(recorded(faults=[fault(10, healed_s)]))
     assert (check.verdict, len(check.not_checked)) == (VALID, healed_s > 30)
-    assert ("before the last heal" in check.reason) == (healed_s > 30)
+    assert ("before the restart" in check.reason) == (healed_s > 30)
 
 
 def test_a_fault_before_any_success_tests_nothing():

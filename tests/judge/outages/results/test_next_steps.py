@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
 from swarmproof.judge.checks.availability import outages
 from swarmproof.judge.outages.detection import State
@@ -58,7 +59,7 @@ def advice(case):
         ({"end_s": 15, "load": scheduled("5 for 15s")}, "work until 30 s"),
         ({"load": scheduled("5 for 30s")}, "last 145 s, with longer stages"),
         (AUTOMATIC | {"faults": [fault(10, None)]}, "give the fault an end"),
-        ({"faults": [fault(10, 31)]}, "beyond the heal"),
+        ({"faults": [fault(10, 31)]}, "beyond the fault's end"),
         ({"faults": [fault(10, 31, figures={"away_s": 2})]}, "use -t"),
         ({"load": {"has_shape": True}}, "load shape"),
         ({"load": {"stages_s": 30}}, "stages of the rate"),
@@ -72,14 +73,14 @@ def test_the_advice_for_a_longer_load_changes_what_ended_it(run, step):
 @pytest.mark.parametrize(
     ("found", "fact"),
     [
-        (UNDECIDED, "if that may be usual"),
+        (replace(UNDECIDED, failed=3), SEE_EXAMPLES),
         (replace(UNDECIDED, script_cause=ScriptCause(Omission.TIMEOUT, 0)), "a timeout well below 10 s"),
         (replace(UNDECIDED, script_cause=ScriptCause(Omission.CALLS, 0)), "showed no recovery in time"),
         (replace(UNDECIDED, has_planned_silence=True), "that class work until"),
         (replace(UNDECIDED, may_be_idle=True), "sent_at"),
         (replace(UNDECIDED, has_ceased=True), "script no longer sends"),
         (outage(State.OPEN, QUIET), "these streams"),
-        (outage(State.OPEN), "if that may be usual"),
+        (outage(State.OPEN), "it still hung"),
         (DOWN, "why it still fails"),
         (outage(State.FAILS, incident(10, 12), QUIET), "these streams"),
         (outage(State.FAILS, QUIET, reason="failed 7 times"), "7 times"),
@@ -96,7 +97,7 @@ def test_pushes_that_ceased_point_to_the_server(has_ceased):
     assert ("stopped pushing" in advice(case)) == has_ceased
 
 
-@pytest.mark.parametrize(("end_s", "fact"), [(15, "3.0 s after the last heal"), (11.5, "before the fault was healed")])
+@pytest.mark.parametrize(("end_s", "fact"), [(15, "3.0 s after the restart"), (11.5, "before the restart")])
 def test_an_early_end_is_dated_from_the_heal(end_s, fact):
     assert fact in advice(recorded(Sent(fails=(10, NEVER)), end_s=end_s))
 
@@ -153,11 +154,11 @@ def test_a_logout_explains_only_lasting_failures(fails, found, is_blamed):
     ("run", "slow", "verdict", "fact"),
     [
         ({}, {}, INVALID, "slowdown_factor = 150"),
-        ({}, {"after_s": 15.0}, INVALID, "13.0 s after the heal"),
+        ({}, {"after_s": 15.0}, INVALID, "13.0 s after the restart of db"),
         ({}, {"is_falling": True}, INVALID, "run longer"),
         (AUTOMATIC, {"is_falling": True}, INVALID, "recovery_within_s"),
-        ({}, {"doubt": SlowdownDoubt.UNSENT}, UNKNOWN, "at the end (p50 2.0 s, against 20 ms"),
-        ({}, {"doubt": SlowdownDoubt.UNSENT, "after_s": 15.0}, UNKNOWN, "after the deadline"),
+        ({}, {"doubt": SlowdownDoubt.UNSENT}, UNKNOWN, "at the end of the load (p50 2.00 s"),
+        ({}, {"doubt": SlowdownDoubt.UNSENT, "after_s": 15.0}, UNKNOWN, "more than 10 s after"),
     ],
 )
 def test_the_advice_for_a_slowdown_follows_from_its_course(run, slow, verdict, fact):

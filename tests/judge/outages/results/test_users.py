@@ -34,16 +34,16 @@ def reported(case, users, total=0):
 @pytest.mark.parametrize(
     ("users", "facts"),
     [
-        (unserved(), ["2 of 5 users were never", "fault: they kept failing"]),
-        (unserved(users=1, has_relapsed=True), ["1 of 5 users was never", "it kept failing"]),
-        (unserved(served_s=25), ["13.0 s after the heal"]),
+        (unserved(), ["2 of 5 users did not recover", "db: they kept failing"]),
+        (unserved(users=1, has_relapsed=True), ["1 of 5 users did not recover", "it kept failing"]),
+        (unserved(served_s=25), ["13.0 s after the restart of db"]),
         (unserved(ending=STOPPED), [f"stopped after {READ} failed"]),
         (unserved(activity=Activity.IDLE), ["sent nothing more"]),
         (unserved(failures=0), ["sent nothing more"]),
         (unserved(kind=InterruptionKind.WAIT), ["timeout"]),
         (unserved(kind=InterruptionKind.REDIRECT, destination="/login"), ["to /login"]),
-        (unserved(TICK, PUSH), ["never served", "on_connect"]),
-        (unserved(TICK, PUSH, users=1, has_relapsed=True), ["regularly", "it received", "less often"]),
+        (unserved(TICK, PUSH), ["did not recover", "on_connect"]),
+        (unserved(TICK, PUSH, users=1, has_relapsed=True), ["not fully recover", "it received", "less often"]),
         (unserved(STREAM, PUSH), [f"events of {STREAM}", "stopped; if"]),
     ],
 )

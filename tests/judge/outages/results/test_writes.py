@@ -78,11 +78,11 @@ def test_writes_that_recover_leave_no_doubt():
 @pytest.mark.parametrize(
     ("run", "writes", "effect", "fact"),
     [
-        pytest.param({"end_s": 11}, [Sent(takes_s=4)], NOT_APPLICABLE, "load ended", id="released after the load"),
-        pytest.param({"end_s": 12.5}, [BROKEN], NOT_APPLICABLE, "load ended", id="no time for a write"),
-        pytest.param({"end_s": 15}, [BROKEN], UNKNOWN, "3.0 s after", id="failing at an early end"),
+        pytest.param({"end_s": 11}, [Sent(takes_s=4)], NOT_APPLICABLE, "not go on", id="released after the load"),
+        pytest.param({"end_s": 12.5}, [BROKEN], NOT_APPLICABLE, "not go on", id="no time for a write"),
+        pytest.param({"end_s": 15}, [BROKEN], UNKNOWN, "3.0 s later", id="failing at an early end"),
         pytest.param({"end_s": 15}, [CEASES], UNKNOWN, "use -t", id="untried at an early end"),
-        pytest.param({}, [CEASES], UNKNOWN, "tried after the last heal; add users", id="never tried"),
+        pytest.param({}, [CEASES], UNKNOWN, "restart of db; add users", id="never tried"),
         pytest.param({}, [CEASES, Sent(begin_s=25)], UNKNOWN, "in the 10 s", id="tried too late"),
         pytest.param({"stalls": [(20, 25)]}, [TOO_LATE], UNKNOWN, REPEAT_WITHOUT_STALLS, id="a stall at the deadline"),
         pytest.param({"stalls": [(24, 25)]}, [TOO_LATE], INVALID, "13.0 s", id="a stall after it"),

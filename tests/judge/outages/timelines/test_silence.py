@@ -240,9 +240,9 @@ def test_a_final_silence_lasts_until_the_end_of_the_load():
     {
         "refusals": (ok(0, 20, f"{OTHER} (not done)", per_s=1), OTHER),
         "its own refusals": (ok(0, 20, f"{PAGE} (not done)", per_s=1), "only refused"),
-        "few refusals": (ok(0, 12, f"{OTHER} (not done)", per_s=1), "not sent"),
-        "refusals of another type": (ok(0, 20, f"{CALL} (not done)", per_s=1), "not sent"),
-        "replies": (ok(0, 20, OTHER, per_s=1), "not sent"),
+        "few refusals": (ok(0, 12, f"{OTHER} (not done)", per_s=1), "no recorded reply"),
+        "refusals of another type": (ok(0, 20, f"{CALL} (not done)", per_s=1), "no recorded reply"),
+        "replies": (ok(0, 20, OTHER, per_s=1), "no recorded reply"),
         "a push": (pushed(PAGE), "from the server"),
         "failing connections": (failed(10, 12, DIAL), DIAL),
     },
