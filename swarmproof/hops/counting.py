@@ -2,12 +2,11 @@
 
 from collections import defaultdict
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.hops.connections import HANDSHAKE_SEGMENTS, Connection, awaits_reply, is_in_step
-from swarmproof.hops.record import Hop, HopFigures, Row, age_class
+from swarmproof.hops.record import Hop, HopFigures, Row
 from swarmproof.targets.runtime.sockets.socket_tables import ESTABLISHED, SYN_SENT, InetSocket, as_client
 
 #: A run with more is no longer a map.
@@ -29,25 +28,12 @@ class Route(NamedTuple):
     is_behind_link: bool = False
 
 
-@dataclass(slots=True)
-class _Sums:
-    """Of one hop since the last row: totals in the rates of `figures`, and the sums of the readings in the rest."""
-
-    figures: HopFigures = field(default_factory=HopFigures)
-
-    def add_unanswered(self, age_ms: int) -> None:
-        figures, number = self.figures, age_class(age_ms)
-        figures.unanswered += 1
-        figures.oldest_s = max(figures.oldest_s, age_ms / 1000)
-        figures.ages += [0.0] * (number + 1 - len(figures.ages))
-        figures.ages[number] += 1
-
-
 class HopCounter:
     """Not thread-safe."""
 
     def __init__(self, now_ns: int) -> None:
-        self._sums: dict[Hop, _Sums] = {}
+        #: Since the last row: totals in the rates, and the sums of the readings in the other figures.
+        self._sums: dict[Hop, HopFigures] = {}
         self._begin_ns, self._readings = now_ns, 0
         self._is_thinned = False
         #: By service, how many bytes a new connection had received when its first call turned out to be unanswered.
@@ -57,9 +43,9 @@ class HopCounter:
         self, route: Route, connection: Connection, client: InetSocket, server: InetSocket | None, now_ns: int
     ) -> None:
         """Add one of a reading's open connections. `server` is its other end, if that is on this machine."""
-        if (sums := self._sums_of(route.hop)) is None:
+        if (figures := self._sums_of(route.hop)) is None:
             return
-        figures, old = sums.figures, connection.previous
+        old = connection.previous
         is_unaccepted = server.state == ESTABLISHED and not server.inode if server else _is_connecting(client)
         is_unread = is_unaccepted or (server is not None and server.unread_bytes > 0)
         if is_unread:
@@ -78,7 +64,7 @@ class HopCounter:
             was_connecting = old is not None and _is_connecting(old) and not client.segments_in
             is_same_call = connection.was_waiting and (was_connecting or not has_news)
             connection.waiting_since_ns = min(since_ns, connection.waiting_since_ns) if is_same_call else since_ns
-            sums.add_unanswered((now_ns - connection.waiting_since_ns) // NS_PER_MS)
+            figures.add_unanswered((now_ns - connection.waiting_since_ns) // NS_PER_MS)
         if has_news:
             self._compare(route.hop, figures, connection, client, is_waiting)
         if has_news or is_waiting != connection.was_waiting:
@@ -95,9 +81,9 @@ class HopCounter:
         if is_waiting and client.segments_out and (sums := self._sums_of(route.hop)):
             if not route.is_behind_link:  # a link keeps the caller's connection until the service ends its own
                 sums.add_unanswered(client.last_sent_ms)
-                sums.figures.gone += 1
-            sums.figures.unread += is_unread
-            sums.figures.unaccepted += not server.inode
+                sums.gone += 1
+            sums.unread += is_unread
+            sums.unaccepted += not server.inode
 
     def add_closed(self, route: Route, connection: Connection, client: InetSocket, weight: int) -> None:
         """Add the final counters of either end. Only one connection in `weight` is reported."""
@@ -106,12 +92,12 @@ class HopCounter:
         self._is_thinned |= weight > 1
         is_waiting = awaits_reply(client)
         self._learn_greeting(route.hop, connection, client)
-        self._count(sums.figures, connection, is_waiting, weight)
+        self._count(sums, connection, is_waiting, weight)
 
     def add_unix(self, hops: Iterable[Hop]) -> None:
         """Add a reading's connections through Unix sockets."""
         for sums in filter(None, map(self._sums_of, hops)):
-            sums.figures.unix_connections += 1
+            sums.unix_connections += 1
 
     def note_lost_reports(self) -> None:
         self._is_thinned = True
@@ -124,16 +110,16 @@ class HopCounter:
         row = Row(self._begin_ns, now_ns, is_thinned=self._is_thinned)
         for hop, sums in self._sums.items():
             figures = row.hops[hop] = HopFigures()
-            figures.add(sums.figures, 1 / self._readings)
-            figures.calls_per_s = sums.figures.calls_per_s / row.length_s
-            figures.replies_per_s = sums.figures.replies_per_s / row.length_s
-            figures.opened_per_s = sums.figures.opened_per_s / row.length_s
+            figures.add(sums, 1 / self._readings)
+            figures.calls_per_s = sums.calls_per_s / row.length_s
+            figures.replies_per_s = sums.replies_per_s / row.length_s
+            figures.opened_per_s = sums.opened_per_s / row.length_s
         self._sums, self._begin_ns, self._readings, self._is_thinned = {}, now_ns, 0, False
         return row
 
-    def _sums_of(self, hop: Hop) -> _Sums | None:
+    def _sums_of(self, hop: Hop) -> HopFigures | None:
         if (sums := self._sums.get(hop)) is None and len(self._sums) < MAX_HOPS:
-            sums = self._sums[hop] = _Sums()
+            sums = self._sums[hop] = HopFigures()
         return sums
 
     @staticmethod

@@ -141,10 +141,6 @@ class Comparison:
                 return _furthest(sorted(changes, key=lambda change: -change.size))
         return None
 
-    @property
-    def most_changed(self) -> Hop | None:
-        return change.hop if (change := self.largest_change) else None
-
     def _changes(self, hop: Hop, name: str) -> Iterator[Change]:
         old = getattr(self.before[hop], name)
         for means in (self.end, self.during):

@@ -72,6 +72,13 @@ class HopFigures:
         self.oldest_s = max(self.oldest_s, other.oldest_s)
         self.ages = [own + weight * added for own, added in zip_longest(self.ages, other.ages, fillvalue=0.0)]
 
+    def add_unanswered(self, age_ms: int) -> None:
+        number = age_class(age_ms)
+        self.unanswered += 1
+        self.oldest_s = max(self.oldest_s, age_ms / 1000)
+        self.ages += [0.0] * (number + 1 - len(self.ages))
+        self.ages[number] += 1
+
     def older_than(self, age_s: float) -> float:
         """Return how many unanswered calls had waited for longer, supposing even ages within a class."""
         count, age_ms = 0.0, age_s * 1000

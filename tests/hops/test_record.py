@@ -74,5 +74,5 @@ def test_the_hop_that_changed_most_is_marked_and_none_in_a_steady_run():
     steady = {"load>app": calls(20, 0.1), "app>stock": calls(20, 0.05)}
     faults = [((BEGIN_S + 15) * S, (BEGIN_S + 20) * S)]
     stormy = record_of(steady, {"load>app": calls(20, 2), "app>stock": calls(60, 5)})
-    assert Comparison.of(stormy, PERIOD, faults).most_changed == hop("app>stock")
-    assert Comparison.of(record_of(steady), PERIOD, faults).most_changed is None
+    assert Comparison.of(stormy, PERIOD, faults).largest_change.hop == hop("app>stock")
+    assert Comparison.of(record_of(steady), PERIOD, faults).largest_change is None

@@ -1,6 +1,7 @@
 """The result line that says where requests waited, and which part of a run it is about."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
@@ -57,15 +58,24 @@ def waiting_of(contents: "Contents") -> Waiting | None:
 
     If none was seen to wait, that is only worth saying beside a missed time limit. A recovery also fails by errors.
     """
+    return waiting_or_problem(partial(_first_waiting, contents))
+
+
+def waiting_or_problem(find: Callable[[], Waiting | None]) -> Waiting | None:
+    """Return what `find` does, or else its error: neither a verdict nor a search may depend on this."""
+    try:
+        return find()
+    except Exception as error:
+        return Waiting(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
+
+
+def _first_waiting(contents: "Contents") -> Waiting | None:
     if contents.hops is None or not contents.hops.rows:
         return None
-    try:
-        for question, is_missed_limit in _questions(contents):
-            waiting = find_waiting(contents.hops, question)
-            if waiting is not None and (waiting.path or is_missed_limit):
-                return waiting
-    except Exception as error:  # the verdict must not depend on this
-        return Waiting(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
+    for question, is_missed_limit in _questions(contents):
+        waiting = find_waiting(contents.hops, question)
+        if waiting is not None and (waiting.path or is_missed_limit):
+            return waiting
     return None
 
 

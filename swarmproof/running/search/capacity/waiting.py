@@ -1,13 +1,13 @@
 """Where the requests of a failed step waited. A step's run does not know the limits, so the search asks by itself."""
 
+from functools import partial
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.hops.waiting import Question, Waiting, find_waiting
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.records.internal_errors import line_of
 from swarmproof.report.contents import Contents
-from swarmproof.report.topics.waiting import load_period, time_and_share
+from swarmproof.report.topics.waiting import load_period, time_and_share, waiting_or_problem
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.capacity.window import Window
 
@@ -26,10 +26,8 @@ def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: floa
         return None
     load = load_period(contents)
     limit_s, share = _missed_time_limit(window, goal) or (_unusual_time_s(window, usual_p99_s), 1.0)
-    try:
-        return find_waiting(contents.hops, Question(load, [(window.start * NS_PER_S, load[1])], limit_s, share=share))
-    except Exception as error:  # the search must not depend on this
-        return Waiting(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
+    question = Question(load, [(window.start * NS_PER_S, load[1])], limit_s, share=share)
+    return waiting_or_problem(partial(find_waiting, contents.hops, question))
 
 
 def _missed_time_limit(window: Window, goal: Goal) -> tuple[float, float] | None:
