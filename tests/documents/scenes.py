@@ -92,7 +92,7 @@ SCENES = {
     "retry storm": Scene(
         "docs/guides/retry-storm.md",
         (
-            Step("swarmproof run storm.toml", says=("verdict INVALID", "at stock:", "shop sends it about"), code=1),
+            Step("swarmproof run storm.toml", says=("verdict INVALID", "at stock:", "shop sent it about"), code=1),
             Step("", "sed -i 's/^ATTEMPTS = 4/ATTEMPTS = 1/' shop.py"),
             Step("swarmproof run storm.toml", says=("verdict VALID",)),
         ),

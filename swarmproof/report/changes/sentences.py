@@ -64,8 +64,8 @@ def _described(row: Row, change: Change, fault: str) -> str:
             what = "had gaps of" if is_interval else "took"
             return f"{what} up to {time_text(later.max_us)} {when} ({time_text(before.max_us)} before)"
         case Measure.RATE:
-            usual = number_text(before.ok_per_s)
-            return f"succeeded {number_text(later.ok_per_s)} times a second {when} ({usual} before)"
+            verb = "arrived" if row.kind in (Kind.PUSH, Kind.INTERVALS) else "succeeded"
+            return f"{verb} {number_text(later.ok_per_s)} times a second {when} ({number_text(before.ok_per_s)} before)"
 
 
 def _failures(row: Row, fault: str) -> str:

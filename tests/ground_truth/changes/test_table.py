@@ -76,7 +76,7 @@ def test_slow_logins_do_not_hide_a_slowdown():
         assert (figures.p50_us, figures.max_us) == pytest.approx((time_us, time_us), rel=0.002)
     assert (send.phases["before"].p99_us, sync.phases["before"].p99_us) == (None, 300_000)
     assert sum(figures.count for figures in send.phases.values()) == 176
-    assert re.search("PUT send.* 14 .*410 ms.*5.70 s", summary_of(contents).rows[0].text)
+    assert re.search("PUT send.* 14 .*5.70 s.*410 ms", summary_of(contents).rows[0].text)
     assert "410 ms → 5.70 s → 410 ms" in run_markdown(contents)
 
 

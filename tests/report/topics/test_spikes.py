@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.report.pages.run_timeline import run_timeline
 from tests.report.test_summary import killed
 
@@ -15,3 +16,12 @@ def test_a_spike_divides_the_baseline_of_the_timeline(tmp_path, is_spike, ends_s
     contents = killed(tmp_path, facts={"phases": [baseline], "load": {"start_ns": 100 * NS_PER_S}})
     contents.faults = [replace(contents.faults[0], kind="spike", is_scheduled_load=is_spike)]
     assert [phase["to"] for phase in run_timeline(contents)["phases"]] == ends_s
+
+
+@pytest.mark.parametrize(
+    ("kind", "outcome", "is_outage"), [("spike", OK, False), ("spike", FAILED, True), ("pause", OK, True)]
+)
+def test_a_spike_that_only_delays_requests_is_not_drawn_as_an_outage(tmp_path, kind, outcome, is_outage):
+    contents = killed(tmp_path, during=lambda _: (2 * NS_PER_S, outcome))
+    contents.faults = [replace(contents.faults[0], kind=kind)]
+    assert (run_timeline(contents)["outage_word"] == "outage") == is_outage

@@ -63,6 +63,8 @@ _REPORT_FAILURES: Final = (
 )
 _LIMIT_WAITS: Final = "to fail on such waits, add a limit such as --threshold 'p95 < 1s'"
 _WHY_QUIET: Final = "see in the server's log why it stopped sending on these streams"
+#: For requests that the server accepted before a fault, and rejects since.
+_KEEP_LOGINS: Final = "keep the logins and data that they need across the fault, or let the script log in again"
 _REFUSED: Final = "could not connect"
 _TIMEOUTS: Final = "timeout=, or a FastHttpUser's network_timeout and connection_timeout"
 
@@ -139,7 +141,7 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
         if _has_quiet_streams(outage):
             seen, step = f"its streams still lacked events {after_s:.0f} s after {end}", _WHY_QUIET
         if _are_rejected(case, names, impact):
-            seen, step = f"{seen}, with a 4xx status", SEE_EXAMPLES
+            seen, step = f"{seen}, with a 4xx status", _KEEP_LOGINS
         if _is_overloaded(case, names, impact.deadline_s, impact.stop):
             seen, step = f"{seen}; the server's replies said that it was overloaded", LOWER_LOAD
         if all(other.stuck_since_s is not None for other in alike):
@@ -160,8 +162,10 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
             return Message(f"had streams that got no more events after {end_in_words(impact)}", _WHY_QUIET)
         seen = outage.reason or _last_symptom(case, outage)
         return Message(f"was not seen to recover after {end_in_words(impact)}: it {seen}", step)
+    if end_s <= last.healed_s:
+        text = f"could not be checked for recovery: the load ended before {end_in_words(last)}"
+        return Message(text, how_to_decide(case))
     when = f"{end_s - last.healed_s:.1f} s after {end_in_words(last)} (the deadline is {last.bound_s:g} s)"
-    when = when if end_s > last.healed_s else f"before {end_in_words(last)}"
     return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
 
 
@@ -198,6 +202,7 @@ def late_recovery(after_s: float, bound_s: float, end: str = "the fault ended") 
     """Return the clause about a recovery that came so long after `end`."""
     return Message(
         f"recovered {after_s:.1f} s after {end}, later than the deadline of {bound_s:g} s",
+        "see in the server's log what delayed it; "
         f"if that is acceptable, set recovery_within_s = {_rounded_up(1.25 * after_s)} under [evidence]",
     )
 

@@ -166,7 +166,8 @@ def _with_deadline(
     kind, what, step = UNRECOVERED, f"never recovered in the {after_s:.1f} s of load after {since}", ""
     if back_ns < load_end_ns:
         kind, what = LATE_SERVICE, f"recovered {after_s:.1f} s after {since}, past the deadline of {within_s:g} s"
-        step = f"if that is acceptable, set recovery_within_s = {math.ceil(_MARGIN * after_s)} under [evidence]"
+        step = f"see in the log of {observation.subject} what delayed it; "
+        step += f"if that is acceptable, set recovery_within_s = {math.ceil(_MARGIN * after_s)} under [evidence]"
     elif observation.kind == EXIT:
         step = f"see in the log of {observation.subject} why it exited"
     seen = observation.text

@@ -65,7 +65,7 @@ def proof_problem(acknowledged: Sequence[Write], snapshot: Snapshot, listener: L
     if snapshot.first_rows:
         return Message(
             f"{text}, among {snapshot.rows} values such as {redact(repr(snapshot.first_rows[0])):.60}",
-            "it must return the refs, or the ids given to ref.assign(), from every page",
+            "the reader must return the refs, or the ids given to ref.assign(), from every page",
         )
     return Message(text)
 
