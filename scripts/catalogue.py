@@ -39,7 +39,7 @@ TOLERANCES: Final = """## Tolerances
 """
 HEADINGS: Final = {
     Question.REPLIES: "Were the replies right?",
-    Question.DATA: "Was the data kept?",
+    Question.DATA: "Was the data right?",
     Question.RECOVERY: "Was there a recovery?",
     Question.LIMITS: "Were the limits met?",
     Question.TEST: "Did the test run as planned?",
