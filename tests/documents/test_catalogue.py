@@ -1,6 +1,8 @@
 """The catalogue of findings describes the kinds that exist, and quotes messages that exist."""
 
+import ast
 import re
+from collections.abc import Iterator
 
 import pytest
 
@@ -27,10 +29,19 @@ def test_a_check_without_a_remedy_states_its_effect() -> None:
     ] == []
 
 
+def _string_literals() -> Iterator[str]:
+    """Yield those of the product. A comment or a docstring may still quote a message that is gone."""
+    for path in (ROOT / "swarmproof").rglob("*.py"):
+        nodes = list(ast.walk(ast.parse(path.read_bytes())))
+        docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+        constants = (node for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+        yield from (node.value for node in constants if isinstance(node.value, str))
+
+
 @pytest.mark.further
 def test_every_quoted_message_is_in_the_source() -> None:
-    source = b"".join(path.read_bytes() for path in (ROOT / "swarmproof").rglob("*.py"))
+    source = "\n".join(_string_literals())
     quotes = [quote for notes in NOTES.values() for text in notes.messages for quote in re.findall(r'"([^"]+)"', text)]
     assert quotes
-    missing = [part for quote in quotes for part in quote.split(" ... ") if part.encode() not in source]
+    missing = [part for quote in quotes for part in quote.split(" ... ") if part not in source]
     assert missing == [], "change them in scripts/catalogue.toml, and run `python -m scripts.reference`"
