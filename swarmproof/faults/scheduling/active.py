@@ -369,8 +369,10 @@ class ActiveFault:
             return f"{record.how} against {record.chosen}"
         if self._is_between_services:
             return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"
-        led = record.before.get("leader")
-        if led == record.chosen and self.choice.cluster is not None and self.choice.cluster.members[1:]:
+        led, cluster = record.before.get("leader"), self.choice.cluster
+        if cluster is not None and [member.name for member in cluster.members] == [record.chosen]:
+            return f"{record.kind} {cluster.name} (node {record.chosen})"  # the lines that follow name the node
+        if led == record.chosen and cluster is not None:
             return f"{record.kind} leader {led} (term {record.before['term']})"
         return f"{record.kind} {record.chosen}"
 

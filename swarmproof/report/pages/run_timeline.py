@@ -50,8 +50,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
         "leaders": leader_ribbon(contents),
         "faults": faults,
         "side_by_side": side_by_side_bands(contents),
-        "outages": beside_stalls(joined(outages), stalls),
-        "outage_word": "long waits" if _only_slowed_by_spikes(contents) else "outage",
+        "outages": [] if _only_slowed_by_spikes(contents) else beside_stalls(joined(outages), stalls),
         "stalls": stalls,
         "writes": writes,
         "series": series,
@@ -62,6 +61,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
 
 
 def _only_slowed_by_spikes(contents: Contents) -> bool:
+    """The chart of the response times shows that. Bands in the lane of failures would contradict the result."""
     total = contents.latency.summary()
     return {fault.kind for fault in contents.faults} == {SPIKE} and not (total.failed or total.unknown)
 

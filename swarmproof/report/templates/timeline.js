@@ -56,8 +56,7 @@ function failureLane(series) {
   const outages = data.outages.map(([from, to]) => {
     const bound = data.stalls.some(([begin, end]) => begin === to || end === from) ? "≥ " : "";
     const length = bound + `${Math.max(to - from, 0.01).toFixed(2)} s`;
-    return {from, to, hover: data.outage_word, labels: [`${data.outage_word} ${length}`, length],
-      colour: tint("--invalid", 0.4)};
+    return {from, to, hover: "outage", labels: [`outage ${length}`, length], colour: tint("--invalid", 0.4)};
   });
   // One failure among thousands of successes has no height in the panel of requests.
   const ticks = placed(series?.t ?? []).flatMap((t, i) => {

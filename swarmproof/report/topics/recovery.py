@@ -173,7 +173,7 @@ def _course_of(fault: FaultRecord) -> Iterator[str]:
         yield f"{fault_title(fault)} lasted {took}"
     elif fault.ends_nodes:
         yield f"{fault.victims} {'were' if fault.members[1:] else 'was'} ready again after {took}"
-    else:
+    elif fault.kind != "command":  # its effect may outlast it
         yield f"the fault lasted {took}"
 
 

@@ -23,5 +23,5 @@ def test_a_spike_divides_the_baseline_of_the_timeline(tmp_path, is_spike, ends_s
 )
 def test_a_spike_that_only_delays_requests_is_not_drawn_as_an_outage(tmp_path, kind, outcome, is_outage):
     contents = killed(tmp_path, during=lambda _: (2 * NS_PER_S, outcome))
-    contents.faults = [replace(contents.faults[0], kind=kind)]
-    assert (run_timeline(contents)["outage_word"] == "outage") == is_outage
+    contents.faults = [replace(contents.faults[0], kind=kind, figures={"recovery_s": 4.0})]
+    assert bool(run_timeline(contents)["outages"]) == is_outage
