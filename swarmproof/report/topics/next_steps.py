@@ -83,9 +83,12 @@ def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
     written = [name for name in concerned if sizes[name]]
     # The only log with content need not be that of the service at fault.
     where = _paths(folder, written) if len(written) == len(concerned) else f"the logs in {folder}"
-    for words in (SERVER_LOG, "the application's log", *(f"the log of {name}" for name in concerned)):
-        step = re.sub(rf"{re.escape(words)}(?![\w-])", lambda _: where if written else _own_logs(concerned), step)
-    return step
+    labels = {contents.info.node_label(name) for name in concerned}
+    if len(labels) == 1 and labels != concerned:  # the folder has the name of a node, which the plan lacks
+        where = f"the log of {min(labels)} ({where})"
+    forms = SERVER_LOG, "the application's log", *(f"the log of {name}" for name in concerned | labels)
+    pattern = rf"(?:{'|'.join(map(re.escape, sorted(forms, key=len, reverse=True)))})(?![\w-])"
+    return re.sub(pattern, lambda _: where if written else _own_logs(labels), step)
 
 
 def _own_logs(names: Collection[str]) -> str:
