@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from swarmproof.core.message import LOWER_LOAD, SERVER_LOG, Message, see_failures
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.assessment import Assessment
+from swarmproof.judge.checks.load.lag import was_bottleneck
 from swarmproof.judge.checks.performance import limit_names as names
 from swarmproof.judge.checks.performance import limits, selectors
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
@@ -238,8 +239,6 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
 
 def _step_for_slow_requests(store: LatencyStore, load: LoadInfo, limit: Limit, result: Result) -> str:
     """Name the request to look at; "" unless the limit is on the response times of requests."""
-    from swarmproof.judge.checks.generator import was_bottleneck  # Locust does not need it
-
     if not limit.bounds_waits or (limit.operation and names.find_metric(store, limit.operation)):
         return ""
     if was_bottleneck(load):
