@@ -97,6 +97,12 @@ class OthersRequests:
         url: Any = None,
         **_: Any,
     ) -> None:
+        if (
+            type(response) is FastResponse
+            and exception is None
+            and _record_plain_success(request_type, name, response_time, start_time, response)
+        ):
+            return
         if exception:
             mark_failure_reported(exception)
             failure_examples.add(request_type, name, exception, response, response_time)
@@ -149,6 +155,31 @@ class OthersRequests:
         record_request(operation, took_ns, return_ns, outcome)
 
 
+def _record_plain_success(request_type: Any, name: Any, took_ms: Any, start_s: Any, response: FastResponse) -> bool:
+    """A shortcut for most requests of FastHttpUser: a 2xx without a redirect, in the greenlet of a running user.
+
+    Returns False, and records nothing, for any other request.
+    """
+    wall_ns, now_ns, greenlet = time.time_ns(), time.monotonic_ns(), getcurrent()  # in the order of `OthersRequests`
+    state = greenlet_state(greenlet)
+    if not (
+        state.is_counted_user
+        and type(took_ms) is type(start_s) is float
+        and 0.0 <= took_ms < math.inf
+        and 200 <= response.status_code < 300
+        and not getattr(response, "history", True)  # older versions of geventhttpclient keep none
+        and sys.exception() is None
+        and recorder.latency.newest is None
+    ):
+        return False
+    mark_reported(greenlet)
+    state.reported_ns, state.lost_request_ns = now_ns, None
+    took_ns = int(took_ms * NS_PER_MS)
+    return_ns = _returned_ns(start_s, took_ns, now_ns, wall_ns)
+    record_request(recorder.names.operation(request_type, name), took_ns, return_ns, OK)
+    return True
+
+
 def _count_if_indirect(greenlet: Any) -> None:
     """A thread that one user's `on_start` has started may report the requests of all users."""
     state = greenlet_state(greenlet)
@@ -190,7 +221,9 @@ class LoggedRequests:
 
     def log_request(self, method: Any, name: Any, response_time: Any, content_length: Any) -> None:
         try:
-            caller = _recording_caller(sys._getframe(1))
+            frame = sys._getframe(1)
+            if (caller := frame.f_code.co_qualname) != STATISTICS_LISTENER:
+                caller = _recording_caller(frame)
             is_late = caller in ("", STATISTICS_LISTENER) and is_in_late_task()
             shown_ms = _with_lateness(response_time) if is_late else response_time
             row_method, row_name = recorder.names.row(method, name)

@@ -17,6 +17,7 @@ from locust.env import Environment
 from requests import Response
 
 from swarmproof.judge import judge
+from swarmproof.load.fleet.observing import other_clients
 from swarmproof.load.fleet.observing.other_clients import OthersRequests, record_all_requests
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.records.measurements.latency import LatencyStore
@@ -91,6 +92,38 @@ def test_a_body_that_broke_off_is_not_a_rejected_reply(hear, base, ending):
     store = recorded()
     assert store.outcomes("GET /") == (0, 1, 0, 0)
     assert store.evidence.rejected_replies == ({"GET /": 1} if ending == "whole" else {})
+
+
+@pytest.mark.parametrize("status", [200, 204, 302, 404])
+def test_a_running_user_and_a_new_one_get_the_same_records(hear, status, monkeypatch):
+    """Only the requests of a user that has been counted can take the shortcut."""
+
+    def respond():
+        with server.accept()[0] as peer:
+            for code in (status, 200)[: 1 + (status == 302)]:
+                peer.recv(4096)
+                peer.sendall(b"HTTP/1.1 %d X\r\nLocation: /login\r\nContent-Length: 0\r\n\r\n" % code)
+
+    environment, events, found = Environment(), [], []
+    environment.events.request.add_listener(lambda **event: events.append(event))
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
+        server.settimeout(5)
+        pool.submit(respond)
+        settings = {"host": f"http://127.0.0.1:{server.getsockname()[1]}"}
+        type("Reader", (FastHttpUser,), settings)(environment).client.get("/account")
+    redirects = []
+    monkeypatch.setattr(other_clients, "count_redirect", lambda operation, *_: redirects.append(operation))
+    for is_counted in (False, True):
+        state = greenlet_state(getcurrent())
+        for field, value in ("is_counted_user", is_counted), ("reported_ns", 0), ("lost_request_ns", 1):
+            monkeypatch.setattr(state, field, value)
+        hear(**events[0])
+        store = recorded()
+        figures = store.outcomes("GET /account"), store.histogram("GET /account").sum_us
+        found.append((*figures, state.reported_ns > 0, state.lost_request_ns is None))
+    assert found[0] == found[1]
+    assert found[0][:2] == ((status < 400, status >= 400, 0, 0), int(events[0]["response_time"] * 1000))
+    assert redirects == ["GET /account"] * 2 * (status == 302)
 
 
 @pytest.mark.parametrize("took", [np.float32(500), np.int16(500), Decimal(500)])
