@@ -1,12 +1,15 @@
 """Measures the CPU time that load tools need for a call to a server that counts its calls. Linux only.
 
-Each tool runs at the same time as k6 on one core, against a separate server, so a change of the machine's speed affects
-both. Its ratio is to that k6.
+In each round, every tool has a core to itself, as it would in a user's test. Its ratio is to k6 in that round.
+
+With `--shared`, a tool runs at the same time as k6 on one core. That evens out changes of the machine's speed, but it
+favors a tool that gains from finding many replies waiting.
 """
 
 import argparse
 import json
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -130,17 +133,25 @@ class Benchmark:
             if profile:
                 print((folder / "profile.txt").read_text(encoding="utf-8"), file=sys.stderr)
 
-    def _together(self, tools: Sequence[str], arguments: argparse.Namespace) -> list[dict[str, Cost]]:
+    def _in_turns(self, tools: Sequence[str], arguments: argparse.Namespace) -> list[dict[str, Cost]]:
         """Return the costs of each round, by tool. Raises InvalidRun."""
+        rounds = []
+        for _ in range(arguments.rounds):
+            alone = (self._together([tool], arguments, count=1) for tool in random.sample(tools, len(tools)))
+            rounds.append({tool: cost for (costs,) in alone for tool, cost in costs.items()})
+        return rounds
+
+    def _together(self, tools: Sequence[str], arguments: argparse.Namespace, count: int) -> list[dict[str, Cost]]:
+        """As `_in_turns`, for so many rounds in which the tools share a core."""
         rounds = []
         with ExitStack() as stack, ThreadPoolExecutor(len(tools)) as pool:
             runs = (self._running(tool, profile=arguments.profile and tool == "swarmproof") for tool in tools)
             windows = [stack.enter_context(run) for run in runs]
-            for number in range(1, arguments.rounds + 1):
+            for _ in range(count):
                 costs = pool.map(lambda window: window(arguments.seconds), windows)
                 rounds.append(dict(zip(tools, costs, strict=True)))
                 for tool, cost in rounds[-1].items():
-                    print(f"round {number}, {tool}: {cost.cpu_us:.1f} µs, {cost.per_second:,.0f}/s", file=sys.stderr)
+                    print(f"{tool}: {cost.cpu_us:.1f} µs, {cost.per_second:,.0f}/s", file=sys.stderr)
         return rounds
 
     def _window(self, port: int, process: "subprocess.Popen[bytes]", seconds: float, *, profile: bool) -> Cost:
@@ -159,7 +170,7 @@ class Benchmark:
 
     def table(self, results: dict[str, list[dict[str, Cost]]]) -> str:
         """The medians of each tool's rounds, and the range of its ratios to k6."""
-        lines = ["| tool | µs of CPU per call | k6 beside it | x k6 |", "|---|--:|--:|--:|"]
+        lines = ["| tool | µs of CPU per call | k6, µs | x k6 |", "|---|--:|--:|--:|"]
         for tool, rounds in results.items():
             peer = ratio = ""
             if tool != "k6" and "k6" in rounds[0]:
@@ -174,11 +185,12 @@ class Benchmark:
         parser.add_argument("--tools", nargs="+", choices=list(self.titles), default=list(self.titles))
         parser.add_argument("--seconds", type=float, default=2, help="length of the measured window (default: 2)")
         parser.add_argument("--rounds", type=int, default=3, help="windows of each tool (default: 3)")
+        parser.add_argument("--shared", action="store_true", help="run each tool at the same time as k6, on one core")
         parser.add_argument("--profile", action="store_true", help="print where swarmproof spends its CPU time")
         return parser
 
     def run(self, parser: argparse.ArgumentParser) -> None:
-        """Measure each tool, beside k6 if that is among them, and print the table."""
+        """Measure each tool, and print the table."""
         arguments = parser.parse_args()
         if arguments.rounds < 1 or not 0 < arguments.seconds <= 60:
             parser.error("--rounds must be at least 1, and --seconds above 0 and at most 60")
@@ -191,7 +203,12 @@ class Benchmark:
         tools = [tool for tool in arguments.tools if tool != "k6"]
         peers = ["k6"] if tools and "k6" in arguments.tools else []
         try:
-            results = {tool: self._together([tool, *peers], arguments) for tool in tools or ["k6"]}
+            if arguments.shared:
+                results = {
+                    tool: self._together([tool, *peers], arguments, arguments.rounds) for tool in tools or ["k6"]
+                }
+            else:
+                results = dict.fromkeys(tools or ["k6"], self._in_turns(arguments.tools, arguments))
         except InvalidRun as problem:
             print(problem, file=sys.stderr)
             sys.exit(2)

@@ -4,7 +4,8 @@
     python -m benchmarks.http_traffic.paired --rows ledger,recording --rounds 2 --profile
 
 Both sides of a row run at the same time on one core, each against a separate nginx, so a change of the machine's speed
-affects both. CPU time includes the supervisor. Exit code 1 if a row misses its budget, and 2 if a run is invalid.
+affects both. k6 loses more than Python does by sharing a core, so in its rows the two sides take turns; `--alone` does
+that for all rows. CPU time includes the supervisor. Exit code 1 if a row misses its budget, and 2 if a run is invalid.
 A budget that is known to be out of reach is still shown as missed, and the row's guard decides the exit code instead.
 
 The work that swarmproof does once a second is divided among fewer visits on a shared core, so those rows need a quiet
@@ -204,7 +205,7 @@ PAIRS: Final = {
     "ledger-fasthttp": _ledger("FastHttpUser", _FASTHTTP),
     "ledger-httpuser": _ledger("HttpUser", _HTTPUSER),
     "recording": Pair(
-        "GET with stock FastHttpUser, µs", "plain Locust", 1.25, [(_FASTHTTP, _GET), (Tool("fasthttp"), _GET)]
+        "GET with stock FastHttpUser, µs", "plain Locust", 1.15, [(_FASTHTTP, _GET), (Tool("fasthttp"), _GET)]
     ),
     "shared-bundles": _saving(
         "shared CA bundles: starting a stock HttpUser that verifies",
@@ -215,6 +216,16 @@ PAIRS: Final = {
     "no-bundle": _saving("no CA bundle: starting a stock HttpUser", _HTTPUSER, _GET, start_cpu_us),
     "task-loop": _saving("short task loop: a ledger's write with our client", _OURS, _LEDGER, request_cpu_us),
 }
+
+
+def measured(pair: Pair, size: Size, *, is_alone: bool, profile: bool) -> Rounds:
+    """Return the figures of a row's rounds. Raises InvalidRun."""
+    (tool, traffic), *peers = pair.sides
+    sides = [(tool._replace(profile=profile), traffic), *peers]
+    if not any(is_alone or peer is _K6 for peer, _ in peers):
+        return pair.measure(sides, size)
+    once = size._replace(rounds=1)
+    return [tuple(pair.measure([side], once)[0][0] for side in sides) for _ in range(size.rounds)]
 
 
 def result(pair: Pair, rounds: Rounds) -> tuple[list[str], bool]:
@@ -236,9 +247,8 @@ def main() -> int:
     with benchmarking():
         for name in arguments.rows:
             pair = PAIRS[name]
-            (tool, traffic), *peers = pair.sides
             try:
-                rounds = pair.measure([(tool._replace(profile=arguments.profile), traffic), *peers], size)
+                rounds = measured(pair, size, is_alone=arguments.alone, profile=arguments.profile)
             except InvalidRun as problem:  # the other rows are still worth having
                 print(f"{name}: {problem}", file=sys.stderr)
                 exit_code = 2
@@ -257,6 +267,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=3, help="measurements within a row's run (default: 3)")
     parser.add_argument("--seconds", type=float, default=2, help="length of a round of requests (default: 2)")
     parser.add_argument("--users", type=int, default=5_000, help="users whose connections are counted (default: 5000)")
+    parser.add_argument("--alone", action="store_true", help="let the sides of every row take turns on the core")
     parser.add_argument("--profile", action="store_true", help="print where our side spends its time; this slows it")
     arguments = parser.parse_args()
     if arguments.rounds < 1 or not 0 < arguments.rounds * arguments.seconds <= LIMIT_S / 2:
