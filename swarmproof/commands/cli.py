@@ -4,7 +4,7 @@ A user's error is one message on stderr and exit code 3; typer's own usage error
 and begin with "Usage:". Modules are imported inside the commands: `--help` should not wait for numpy.
 """
 
-import sys
+import copy
 from collections.abc import Callable, Sequence
 from typing import Annotated, Any, Final
 
@@ -17,14 +17,9 @@ from swarmproof.commands.new.commands import app as new_app
 from swarmproof.commands.plans import RunCommand, plans, run
 from swarmproof.commands.raft import app as raft_app
 from swarmproof.commands.rehearsal import TryCommand, try_
+from swarmproof.commands.starting import start
 from swarmproof.commands.worker import worker
 from swarmproof.commands.zoo.commands import app as zoo_app
-from swarmproof.core.portable import system
-from swarmproof.load.locust_adapter.runtime.logs import redact_logs
-from swarmproof.running.api.startup import import_quickly, import_supervisor
-from swarmproof.targets.runtime.home import with_home
-from swarmproof.targets.runtime.platform_support import require_unix
-from swarmproof.targets.runtime.program import Errors, run_as_program
 
 #: The groups of `--help`, in order.
 _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
@@ -42,10 +37,6 @@ _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
         zoo_app,
     ),
 }
-#: They start targets or inject faults, whatever their arguments.
-_UNIX_COMMANDS: Final = frozenset(
-    {"explore", "shrink", "up", "fault", "heal", "proxy", "integration-test", "election-test", "raft", "zoo"}
-)
 
 
 def _name_of(command: Callable[..., Any]) -> str:
@@ -125,33 +116,17 @@ def options(
     """Options that need no command."""
 
 
+def execute(words: list[str]) -> None:
+    """Run a command line. Typer prepares every command that it knows, so it gets only the one that is named."""
+    named = [command for command in app.registered_commands if [command.name] == words[:1]]
+    chosen = copy.copy(app)
+    if named:
+        chosen.registered_commands, chosen.registered_groups = named, []
+    chosen(args=words)
+
+
 def main() -> None:
-    redact_logs()
-    run_as_program(_command_line, _user_errors)
-
-
-def _command_line() -> None:
-    has_plan = sys.argv[1:2] == ["up"] and any(word.endswith(".toml") for word in sys.argv)
-    if {"-h", "--help"} & set(sys.argv):
-        import_quickly("typer.rich_utils")
-    elif _UNIX_COMMANDS.intersection(sys.argv[1:2]) and not system.IS_UNIX:
-        require_unix(f"`swarmproof {sys.argv[1]}`")
-    elif sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan:
-        if sys.argv[1] in ("run", "try") and "--dry-run" not in sys.argv:
-            from swarmproof.running.launcher.spare import start_spare
-
-            start_spare()
-        import_supervisor()
-    app(args=[with_home(word) for word in sys.argv[1:]])
-
-
-def _user_errors() -> Errors:
-    from swarmproof.commands.new.protocol import NewFilesError
-    from swarmproof.report.comparison.gate import GateError
-    from swarmproof.running.api.execution import PLAN_ERRORS
-    from swarmproof.systems.reference.f00d_trend import TrendError
-
-    return *PLAN_ERRORS, GateError, NewFilesError, TrendError
+    start(lambda: execute)
 
 
 if __name__ == "__main__":

@@ -377,7 +377,7 @@ MOVED = {
     "swarmproof.running._listeners": "swarmproof.running.watch.listeners",
     "swarmproof.running._load": "swarmproof.running.load",
     "swarmproof.running._pod_workers": "swarmproof.running.pod_workers",
-    "swarmproof.running._preloading": "swarmproof.running.preloading",
+    "swarmproof.running._preloading": "swarmproof.report.preloading",
     "swarmproof.running._read_job": "swarmproof.running.reads.read_job",
     "swarmproof.running._read_phase": "swarmproof.running.reads.read_phase",
     "swarmproof.running._request": "swarmproof.running.request",

@@ -24,9 +24,9 @@ def usable_cores(root: Path = Path("/")) -> int:
 def free_cores() -> int:
     """Return how many usable cores are idle now, apart from the work of this process and its children. At least 1."""
     allowed = _allowed()
-    before_s, began = _busy_s(allowed) - _own_s(), time.monotonic()
+    before_s, began = busy_s(allowed) - own_s(), time.monotonic()
     time.sleep(_SAMPLE_S)
-    busy_cores = (_busy_s(allowed) - _own_s() - before_s) / (time.monotonic() - began)
+    busy_cores = (busy_s(allowed) - own_s() - before_s) / (time.monotonic() - began)
     return max(1, min(usable_cores(), round(len(allowed) - busy_cores)))
 
 
@@ -34,12 +34,12 @@ def _allowed() -> set[int]:
     return os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else set(range(os.cpu_count() or 1))
 
 
-def _busy_s(cores: set[int]) -> float:
+def busy_s(cores: set[int]) -> float:
     times = (one for number, one in enumerate(psutil.cpu_times(percpu=True)) if number in cores)
     return float(sum(getattr(one, kind, 0.0) for one in times for kind in _BUSY))
 
 
-def _own_s() -> float:
+def own_s() -> float:
     """Return the CPU time of this process and its children, such as a Locust that is already starting."""
     total_s, this = 0.0, psutil.Process()
     for process in (this, *this.children(recursive=True)):

@@ -40,6 +40,7 @@ from swarmproof.records.step_progress import publishing
 from swarmproof.records.storage.file_list import RECORDS_JSON
 from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.report.contents import Contents
+from swarmproof.report.preloading import preload_conclusion
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
 from swarmproof.running.launcher.locust_process import LocustFleet
@@ -48,7 +49,6 @@ from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.load import describe_load
 from swarmproof.running.phases.watch import PhaseWatch
-from swarmproof.running.preloading import preload_conclusion
 from swarmproof.running.reads.read_back import print_cleanup, print_preflight
 from swarmproof.running.reads.read_phase import ReadPhase
 from swarmproof.running.recovery_wait import finish_failover

@@ -48,17 +48,17 @@ def test_the_work_of_other_programs_is_subtracted(monkeypatch, busy, ours, expec
     monkeypatch.setattr(time, "monotonic", lambda: now[0])
     monkeypatch.setattr(time, "sleep", lambda seconds: now.__setitem__(0, now[0] + seconds))
     monkeypatch.setattr(cores, "_quotas", lambda _: ())
-    monkeypatch.setattr(cores, "_busy_s", lambda _: busy * now[0])
-    monkeypatch.setattr(cores, "_own_s", lambda: ours * now[0])
+    monkeypatch.setattr(cores, "busy_s", lambda _: busy * now[0])
+    monkeypatch.setattr(cores, "own_s", lambda: ours * now[0])
     assert cores.free_cores() == expected
 
 
 def test_the_time_of_a_spinning_child_is_seen_on_its_core_and_as_ours():
     core = min(os.sched_getaffinity(0))
-    busy_s, own_s = cores._busy_s({core}), cores._own_s()
+    was_busy_s, was_own_s = cores.busy_s({core}), cores.own_s()
     with closing(Process([sys.executable, "-I", "-S", "-c", SPIN, str(core)])) as child:
         child.read_line(30)
         while sum(psutil.Process(child.popen.pid).cpu_times()[:2]) < 0.4:
             time.sleep(0.05)
-        assert cores._busy_s({core}) - busy_s > 0.2
-        assert cores._own_s() - own_s > 0.2
+        assert cores.busy_s({core}) - was_busy_s > 0.2
+        assert cores.own_s() - was_own_s > 0.2

@@ -55,10 +55,10 @@ def test_a_command_without_memory_ends_with_one_sentence(tmp_path: Path) -> None
 def test_a_fault_of_our_own_does_not_look_like_an_invalid_server(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def broken(**_: object) -> None:
+    def broken(_: object) -> None:
         raise KeyError("a bug")
 
-    monkeypatch.setattr(cli, "app", broken)
+    monkeypatch.setattr(cli, "execute", broken)
     monkeypatch.setattr("swarmproof.targets.runtime.program.install_signal_handlers", lambda: None)
     with pytest.raises(SystemExit) as ended:
         cli.main()

@@ -9,6 +9,8 @@ import logging
 import os
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TextIO
 
@@ -54,6 +56,7 @@ class Verdicts:
         self._junit = Path(junit).absolute() if junit else None
         self._worst = WorstTest()
         self._unprinted = ""
+        self._prepared: subprocess.Popen[bytes] | None = None
         self._earlier_exit_code: Any = None  # chosen by the locustfile in an earlier test
         #: Whether the current test is to be concluded by this process.
         self.is_due = False
@@ -87,6 +90,19 @@ class Verdicts:
             mark_unfinished(self._junit)
             request_junit_file(run, self._junit)
 
+    @contextmanager
+    def preparing(self, run: RunDirectory) -> Iterator[None]:
+        """Start the process for `conclude` now, so that it imports its code during the final reads in this block."""
+        with suppress(OSError):  # `conclude` tries again, and reports it
+            self._prepared = _start_child(run) if self.is_due else None
+        try:
+            yield
+        finally:
+            child, self._prepared = self._prepared, None
+            if child is not None:
+                with child:
+                    child.kill()
+
     def conclude(self, run: RunDirectory, recorded: LatencyStore) -> None:
         """Conclude the current test, unless it was only a load test after all. Call it after the final reads."""
         if not needs_verdict(self._environment, recorded):
@@ -94,7 +110,7 @@ class Verdicts:
             return
         try:
             update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
-            exit_code, self._unprinted = conclude_in_child(run)
+            exit_code, self._unprinted = conclude_in_child(run, self._prepared)
         except (OSError, RunDirectoryError) as error:
             logger.error("no verdict: %s", error)
             exit_code = EXIT_HARNESS
@@ -120,12 +136,21 @@ class Verdicts:
             self._environment.process_exit_code = process_exit_code(exit_code, locust_exit(self._environment))
 
 
-def conclude_in_child(run: RunDirectory) -> Judged:
-    """Run `swarmproof.report.conclusion.conclude` in a new process. Errors: OSError."""
+def _start_child(run: RunDirectory) -> subprocess.Popen[bytes]:
     command = own_program(__package__, str(run.path))
-    done = subprocess.run(command, env=os.environ | own_environment(), stdout=subprocess.PIPE, check=False)
-    text = done.stdout.decode(errors="replace").replace(os.linesep, "\n")
-    if text and done.returncode in BY_SEVERITY:
-        return Judged(done.returncode, text)
-    logger.error("no verdict: the check of %s ended with status %d", run.path, done.returncode)
+    return subprocess.Popen(command, env=os.environ | own_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+
+def conclude_in_child(run: RunDirectory, prepared: subprocess.Popen[bytes] | None = None) -> Judged:
+    """Run `swarmproof.report.conclusion.conclude` in a new process, or in a prepared one. Errors: OSError."""
+    with prepared if prepared and prepared.poll() is None else _start_child(run) as child:
+        try:
+            output, _ = child.communicate(b"\n")
+        except BaseException:
+            child.kill()
+            raise
+    text = output.decode(errors="replace").replace(os.linesep, "\n")
+    if text and child.returncode in BY_SEVERITY:
+        return Judged(child.returncode, text)
+    logger.error("no verdict: the check of %s ended with status %d", run.path, child.returncode)
     return Judged(EXIT_HARNESS, text)

@@ -76,11 +76,12 @@ class Conclusion:
 
     def conclude(self, run: RunDirectory, recorded: LatencyStore) -> None:
         """Do the final reads of the test that has ended, and check it."""
-        if self._final_reads:
-            with self.publishing_progress(run):
-                self._final_reads.read()
-        if self.verdicts.is_due:
-            self.verdicts.conclude(run, recorded)
+        with self.verdicts.preparing(run) if self._final_reads else nullcontext():
+            if self._final_reads:
+                with self.publishing_progress(run):
+                    self._final_reads.read()
+            if self.verdicts.is_due:
+                self.verdicts.conclude(run, recorded)
         self.list_records(run)
 
     def conclude_in_background(self, run: RunDirectory, recorded: LatencyStore, export: Callable[[], None]) -> None:

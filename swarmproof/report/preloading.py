@@ -1,6 +1,6 @@
-"""Loads the checks and the report's templates while Locust starts, when the supervisor would only wait.
+"""Loads the checks and the report's templates while a process would only wait, which saves half a second later.
 
-That takes about half a second, which would otherwise follow the load. It ends when the load begins.
+The supervisor does that until the load begins, and the conclusion of plain Locust during the final reads.
 """
 
 from collections.abc import Callable
