@@ -12,7 +12,6 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator, invariants, observations, protocol, records, user_code
 from swarmproof.judge.checks.availability import backlogs, election, faults, liveness, services, targets
 from swarmproof.judge.checks.consistency import (
-    beside_keys,
     duplicates,
     durability,
     final_state,
@@ -188,6 +187,8 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     for name in case.workloads:
         found = of_keys
         if name != KEYS:
+            from swarmproof.judge.checks.consistency import beside_keys  # a plain load test has no workload
+
             found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
             found = [gaps.with_history_damage(check, case.damage) for check in found]
         found = [gaps.with_tolerated_workers(check, case) for check in found]

@@ -3,8 +3,10 @@
 The supervisor does that until the load begins, and the conclusion of plain Locust during the final reads.
 """
 
+import gc
 from collections.abc import Callable
 from importlib import import_module
+from itertools import takewhile
 from typing import Final
 
 from swarmproof.core.quick_imports import without_collections
@@ -24,12 +26,9 @@ _TEMPLATES: Final = (
 def preload_conclusion(is_idle: Callable[[], bool]) -> None:
     """Import the conclusion and prepare its report, for as long as `is_idle()`."""
     with without_collections():
-        for module in _MODULES:
-            if not is_idle():
-                return
-            import_module(module)
-        templates = import_module("swarmproof.report.pages.page").TEMPLATES
-        for name in _TEMPLATES:
-            if not is_idle():
-                return
-            templates.get_template(name)
+        for name in takewhile(lambda _: is_idle(), (*_MODULES, *_TEMPLATES)):
+            if name in _MODULES:
+                import_module(name)
+            else:
+                import_module("swarmproof.report.pages.page").TEMPLATES.get_template(name)
+        gc.freeze()  # later collections, including that at exit, skip all this

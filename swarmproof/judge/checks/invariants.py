@@ -11,7 +11,6 @@ from typing import Any, Final
 from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.consistency import beside_keys
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.kinds import UNREAD_DATA
@@ -43,6 +42,8 @@ def assess(case: Case) -> list[Assessment]:
 def _stalled_ledgers(case: Case) -> list[str]:
     if LEDGER not in case.workloads:
         return []
+    from swarmproof.judge.checks.consistency import beside_keys  # a plain load test has no workload
+
     accounting = Accounting(case)
     observed = (one for check in beside_keys.assess(case, LEDGER) for one in check.observations)
     return [one.subject for one in observed if one.kind == STALLED_LEDGER and not accounting.explanation(one)]

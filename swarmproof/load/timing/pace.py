@@ -32,7 +32,7 @@ another one has waited for is unknown, so its request or think time counts from 
 import contextlib
 from collections.abc import Iterator
 from time import monotonic_ns
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from gevent import getcurrent
@@ -42,9 +42,11 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.runtime.pauses import pause_watcher, watch_pauses, watch_sleep
 from swarmproof.load.locust_adapter.users import think_by_pace
 from swarmproof.load.timing import due_sleep
-from swarmproof.load.timing.departures import Departures
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.records.recorder import recorder
+
+if TYPE_CHECKING:
+    from swarmproof.load.timing.departures import Departures
 
 # gevent's timers count milliseconds, so even an idle process wakes a sleeper this late. Only a longer delay is counted.
 TIMER_NS: Final = 2_000_000

@@ -3,13 +3,14 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Final
-
-from rich.progress import Progress
+from typing import TYPE_CHECKING, Final
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.steps import observing
 from swarmproof.report.text.printer import Printer
+
+if TYPE_CHECKING:
+    from rich.progress import Progress
 
 #: Fewer latencies than this are reported within seconds.
 LONG_BYTES: Final = 10_000_000
@@ -53,6 +54,8 @@ class _Bar:
             self.close()
             self._step = step
             if self._console.is_interactive:
+                from rich.progress import Progress  # a short run never gets here
+
                 self._progress = Progress(
                     console=self._console,
                     transient=True,
