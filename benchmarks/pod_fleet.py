@@ -5,6 +5,7 @@
 Each case is a real run against a server on this machine. CPU time comes from the scheduler's counters, over a window
 in the middle of the load. It needs the private cluster of the tests.
 
+Between one and six workers, each further one cost the master 1.7 ms of CPU a second, and the tunnels 2.4 ms.
 On paper, a thousand workers need 2.4 cores for the tunnels and 1.7 for the master, so reports would have to be merged
 in a tree. At 100 writes a second each, they send 47 GB of records an hour, which one process then checks.
 """

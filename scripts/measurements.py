@@ -61,7 +61,7 @@ def results(output: str) -> str:
 def _without_goals(table: str) -> str:
     """Drop the column with a benchmark's own goals, which mean nothing to users."""
     rows = [line.split("|") for line in table.splitlines()]
-    goals = {number for number, title in enumerate(rows[0]) if title.strip() == "bar"}
+    goals = {number for number, title in enumerate(rows[0]) if title.strip() in ("bar", "budget")}
     return "\n".join("|".join(cell for number, cell in enumerate(row) if number not in goals) for row in rows)
 
 

@@ -440,7 +440,6 @@ MEASURED = (
     "benchmarks.http_traffic.paired --rows visit,visit-floor,visit-k6,visit-stock --seconds 4",
     "benchmarks.http_traffic.punctual",
     "benchmarks.http_traffic.punctual --visits --near 150 --seconds 15",
-    "benchmarks.web_pages --rounds 2",
     "benchmarks.grpc_calls",
     "benchmarks.rpc_calls --rounds 5",
     "benchmarks.streams",
@@ -595,7 +594,6 @@ ELSEWHERE = {
     "scripts/locks.sh": "asks a registry; tests/project/test_locks.py checks what it writes",
     "kubectl --context staging label namespace shop swarmproof/faults=allowed": "needs a cluster; "
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
-    ".ci/with-kubernetes DIR python -m benchmarks.pod_fleet": "minutes, and needs a cluster",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
     "tests/load/fleet/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",

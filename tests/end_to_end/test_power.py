@@ -33,9 +33,7 @@ def test_the_last_second_is_gone_unless_each_write_was_synced(tmp_path: Path) ->
         assert_exit(runs[name], 1 if verdict == "invalid" else 0)
         faults = (tmp_path / name / "runs" / "latest" / "faults.jsonl").read_text()
         assert "reported no commit" not in faults, "a lone Redis does not count them"
-        lost = (
-            "had not synced them to its disk when the power failed. `appendonly yes, appendfsync always` prevents it"
-        )
+        lost = "had not synced them to its disk when the power failed. `appendonly yes, appendfsync always` prevents it"
         assert (lost in runs[name].stdout) == (verdict == "invalid")
 
 
