@@ -94,8 +94,8 @@ def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
 def _own_logs(names: Collection[str]) -> str:
     """A service that prints nothing may write a log elsewhere."""
     if len(names) > 1:
-        return "the services' own log files (they printed nothing)"
-    return f"{min(names)}'s own log file (it printed nothing)"
+        return "any log files that the services write (their console output was empty)"
+    return f"any log file that {min(names)} writes (its console output was empty)"
 
 
 def _paths(folder: Path, names: Collection[str]) -> str:

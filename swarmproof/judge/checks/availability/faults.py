@@ -188,7 +188,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, An
     }
     if not fault.took_effect:
         text = f"did not take effect{': ' + fault.error_line if fault.error else ''}"
-        advice = "remove that obstacle, or change the fault's target, options or time so that it meets the load"
+        advice = "change the fault's time, target or options, so that it can take effect during the load"
         return Message(text, advice, details=text), detail
     if fault.figures.get(FILES_ELSEWHERE):
         advice = default_next_step(UNREACHED_FILES, UNKNOWN)

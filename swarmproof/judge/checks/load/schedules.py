@@ -128,7 +128,8 @@ class _Schedule:
             text += f", and {' and '.join(missed) or waits}"
             if self._case.latency and self._account.requests:
                 times = merge([self._case.latency.histogram(name, SERVICE) for name in self._account.requests])
-                text += f"; the server's replies took {lasting(times.sum_us * 1000 // max(times.total, 1))} on average"
+                mean = lasting(times.sum_us * 1000 // max(times.total, 1))
+                text += f"; without the wait for a user, the server's replies took {mean} on average"
             yield self._observe(MISSED_ARRIVALS if missed else USER_LIMIT, text, self._advice_on_limit())
         elif missed and (outcome.dropped or not self._load.ended_without_workers):  # that is reported as the cause
             step = advice_on_processes(size_load(self._load, self._case.latency), self._case.info)

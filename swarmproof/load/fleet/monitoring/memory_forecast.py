@@ -156,9 +156,10 @@ class MemoryWatch:
             gevent.sleep(LOOK_EVERY_S)
             names = [name for name in extension.store.operations() if name.partition(" ")[0] == WITH_HISTORY]
             operations = sum(sum(extension.store.outcomes(name)) for name in names)
-            in_turns(forecast.measure((time.monotonic_ns() - extension.start_ns) / NS_PER_S, operations))
             length_s = min(filter(None, (options.run_time, stages_s(environment))), default=None)
-            shortage = forecast.shortage(length_s, available_bytes())
+            with suppress(OSError):  # the users may hold all files that can be opened; the verdict reports that
+                in_turns(forecast.measure((time.monotonic_ns() - extension.start_ns) / NS_PER_S, operations))
+                shortage = forecast.shortage(length_s, available_bytes())
         logger.warning("%s", shortage.describe())
         if is_planned(options):
             announce_warning(shortage.describe())
