@@ -26,7 +26,7 @@ FOR_UNIX = (
 )
 #: The other uses of Unix, which Windows does not reach. Prefer `core.portable.system` to a new entry.
 GUARDED = {
-    "commands/worker.py": {"os.sched_getaffinity"},
+    "core/cores.py": {"os.sched_getaffinity"},
     "core/open_files.py": {"import resource"},
     "core/process_identity.py": {"os.getuid"},
     "core/redaction/sent/folder.py": {"os.pwrite"},

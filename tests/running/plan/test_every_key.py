@@ -105,6 +105,7 @@ OF_TARGET = {
     "arguments": ["--x"],
     "settings": {"a": "b"},
     "port": 7001,
+    "attach": "tcp://127.0.0.1:7",
     "command": "sleep 2",
     "ready": "log:up",
     "host": "tcp://127.0.0.1:7",
@@ -179,7 +180,7 @@ def nothing_starts(tmp_path, monkeypatch):
     monkeypatch.setattr(ResolvedPlan, "checked_defines", LocustfileInfo(follows_rate=True))
     for name in ("refuse_without_disks", "refuse_without_clocks"):  # they ask about this machine
         monkeypatch.setattr(building, name, lambda *_: None)
-    monkeypatch.setattr(execution, "supervise", lambda request: stop_with(acted_on(request)))
+    monkeypatch.setattr("swarmproof.running.run.supervise", lambda request: stop_with(acted_on(request)))
     monkeypatch.setattr(
         "swarmproof.running.search.capacity.results.find_capacity",
         lambda base, wishes, settings: stop_with(base.values, read_goal(base, wishes), settings),
@@ -302,7 +303,7 @@ def test_every_key_of_a_target_matters(kind, tmp_path):
             table[key] = ["plan.toml"]
         last = {"kind": "envelope", "name": "last"}
         changed = table | {key: str(make_certificates(tmp_path).ca) if key == "ca_file" else OF_TARGET[key]}
-        is_limited = key in ("clock", "links", "nodes", "ports", "settings")  # by some kinds
+        is_limited = key in ("attach", "clock", "links", "nodes", "ports", "settings")  # by some kinds
         assert_matters({"target": [table, last]}, {"target": [changed, last]}, may_be_refused=is_limited)
 
 
