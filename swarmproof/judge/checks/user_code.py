@@ -24,7 +24,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.reconnects import Omission
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, grouped, plural
-from swarmproof.records.measurements.evidence import BROKEN_CALLS, Place, Raised
+from swarmproof.records.measurements.evidence import BROKEN_CALLS, UNREPORTED, CallFailure, Place, Raised
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.load_kinds import DOUBTFUL_ASSERT, FAILED_ASSERT, SCRIPT_EXCEPTION
@@ -132,8 +132,11 @@ def assess(case: Case) -> Assessment | None:
         return answer([Finding.from_message(kind, UNKNOWN, doubt, subject=subject)], evidence)
     reason = f"{onset}the script raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
     follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
-    is_unreported = bool(raised[found[0].place].calls_by_second(BROKEN_CALLS))
-    step = _CHECK_THE_RESPONSE if follow_failures else _REPORT_IT if is_unreported else ""
+    is_unreported = bool(raised[found[0].place].calls_by_second(UNREPORTED))
+    # A script that raises a response's error, as `response.ok` does, has had that request counted.
+    reraised = sum(what.calls_by_second([CallFailure.POSSIBLY_COUNTED]).total() for what in raised.values())
+    are_counted = reraised + sum(what.after_loss.total() for what in raised.values()) == examined.operations
+    step = _CHECK_THE_RESPONSE if are_counted else _REPORT_IT if is_unreported else ""
     step = step or (_SEE_THE_FAULT if onset else "")
     brief = f"{onset}{found[0].sentence}{_others(found)}"
     finding = Finding.of(kind, UNKNOWN, brief, step, subject=subject, details=reason)
@@ -230,7 +233,9 @@ def _named(found: list[_Unexplained]) -> str:
 
 
 def _others(found: list[_Unexplained]) -> str:
-    return f" (and at {name_some([entry.place.line or entry.place.task for entry in found[1:]])})" if found[1:] else ""
+    lines = Counter(entry.place.line for entry in found)  # several tasks may call the same line
+    places = [place.line if place.line and lines[place.line] == 1 else place.task for place, *_ in found[1:]]
+    return f" (and at {name_some(places)})" if places else ""
 
 
 def _where(place: Place) -> str:

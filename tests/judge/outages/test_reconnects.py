@@ -243,12 +243,13 @@ def test_an_exception_after_a_failed_request_has_its_own_next_step(follows_failu
     assert (problem.next_step == default_next_step(SCRIPT_EXCEPTION, UNKNOWN)) != follows_failure
 
 
-def test_a_connection_error_without_a_failed_request_has_its_own_next_step():
+@pytest.mark.parametrize("failure", [CallFailure.CONNECTION, CallFailure.POSSIBLY_COUNTED])
+def test_only_a_connection_error_without_a_failed_request_is_to_be_reported(failure):
     load = Session().at(CALL, range(25))
-    call = CallFailure.CONNECTION, load.ns(2) // 10**9
+    call = failure, load.ns(2) // 10**9
     load.evidence.add_raised(Place(False, "ConnectError", "load.py:9", "task"), "", None, call=call)
     (problem,) = verdict_of(load.case()).decision.problems
-    assert (problem.kind, "exception=" in problem.next_step) == (SCRIPT_EXCEPTION, True)
+    assert (problem.kind, "exception=" in problem.next_step) == (SCRIPT_EXCEPTION, failure is CallFailure.CONNECTION)
 
 
 @pytest.mark.parametrize("status", [401, 500])
