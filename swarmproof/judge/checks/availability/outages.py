@@ -12,7 +12,12 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.open_breakers import refusing_periods
 from swarmproof.judge.checks.availability.reconnections import reconnections
-from swarmproof.judge.checks.availability.unserved_users import awaited_pushes, logout_behind, never_served
+from swarmproof.judge.checks.availability.unserved_users import (
+    awaited_pushes,
+    logout_behind,
+    never_served,
+    step_for_ceased_pushes,
+)
 from swarmproof.judge.checks.performance.untimed import describe_unconfirmed, longest_unconfirmed_s
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import (
@@ -154,8 +159,8 @@ def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     if end_s >= last.deadline_s:
         step = SEE_EXAMPLES if outage.failed else "see in the server's log why it stopped answering"
         pushes = case.outages.requests.latency.rows_in(Role.PUSH)
-        if outage.has_ceased and any(impact.outages.get(name) is outage for name in pushes):
-            step = "see in the server's log why it stopped pushing"
+        if outage.has_ceased and (ceased := [name for name in pushes if impact.outages.get(name) is outage]):
+            step = step_for_ceased_pushes(case, ceased)
         elif outage.has_ceased:
             step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
         elif _has_quiet_streams(outage):

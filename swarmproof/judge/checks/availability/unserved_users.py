@@ -4,7 +4,7 @@ The server may be right to refuse them, or their script may have to log in or su
 Pushes that cease without such a cause are only noted.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from swarmproof.core.listing import name_some
@@ -74,6 +74,22 @@ def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
             text = f"{share} got no '{name}' after the {'fault' if case.impacts else 'outage'}"
             step = f"let the load last longer: these pushes had come up to {row.usual_s:.1f} s apart"
             yield name, Message(f"{text}, and the load ended too early to tell whether it was lost", step)
+
+
+def step_for_ceased_pushes(case: Case, names: Sequence[str]) -> str:
+    """A subscription usually ends with its connection, so after a reconnection the server may not have been asked."""
+    requests = case.outages.requests
+    accounts = requests.latency.evidence.load.classes
+    listeners = {name for name, account in accounts.items() if not account.requests.keys().isdisjoint(names)}
+    last_s = max((at_s for name in names for at_s in requests.latency.seconds(name)), default=0)
+    rows = (row for row in requests.interruptions if row.kind is InterruptionKind.CONNECTION)
+    reconnected = (row for row in rows if row.ending is InterruptionEnd.SERVED and not row.has_relapsed)
+    if not any(row.class_name in listeners and row.end_s > last_s for row in reconnected):
+        return "see in the server's log why it stopped pushing"
+    return (
+        "the users connected again, and these pushes did not resume; check that the script subscribes on every "
+        "connection (on_connect runs for each, on_start only once); if it does, see the server's log"
+    )
 
 
 def never_served(impact: Impact) -> str:

@@ -13,9 +13,9 @@ from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.phases import BY_HAND
-from swarmproof.records.service.interruptions import InterruptionKind
+from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.user import TICK
+from tests.ground_truth.simulator.user import CLASS, TICK
 from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     DOWN,
@@ -95,6 +95,24 @@ def test_the_advice_follows_from_the_symptom(found, fact):
 def test_pushes_that_ceased_point_to_the_server(has_ceased):
     case = with_impact(recorded(Sent(TICK, role=Role.PUSH)), {TICK: replace(UNDECIDED, has_ceased=has_ceased)})
     assert ("stopped pushing" in advice(case)) == has_ceased
+
+
+@pytest.mark.parametrize(
+    ("user_class", "ending", "end_s", "is_advised"),
+    [
+        (CLASS, InterruptionEnd.SERVED, 13, True),
+        (CLASS, InterruptionEnd.SERVED, 5, False),
+        (CLASS, InterruptionEnd.OPEN, 30, False),
+        ("Other", InterruptionEnd.SERVED, 13, False),
+    ],
+)
+def test_pushes_that_ceased_with_a_reconnection_point_to_the_subscription(user_class, ending, end_s, is_advised):
+    case = recorded(Sent(TICK, end_s=10, role=Role.PUSH))
+    times = [START_S + min(10, end_s)] * 3 + [START_S + end_s]
+    lost = Interruption(user_class, InterruptionKind.CONNECTION, "rpc listen", ending, *times)
+    case.latency.evidence.interruptions.add_ended(lost)
+    step = advice(with_impact(case, {TICK: replace(UNDECIDED, has_ceased=True)}))
+    assert ("on_connect" in step, "stopped pushing" in step) == (is_advised, not is_advised)
 
 
 @pytest.mark.parametrize(("end_s", "fact"), [(15, "3.0 s after the restart"), (11.5, "before the restart")])
