@@ -15,7 +15,7 @@ from tests.judge.synthetic import write_run
 LENGTH_S = 10
 
 
-def contents_of(folder, thresholds, *, hop_s=2.0, failures=0):
+def contents_of(folder, thresholds, *, hop_s=2.0, failures=0, hops=("load>app", "app>db")):
     """Each request takes 2 s. The hops show them waiting for `hop_s`."""
     load = {"start_ns": NOW, "end_ns": NOW + LENGTH_S * S}
     run = write_run(folder, [], start_ns=NOW, facts={"load": load, "thresholds": thresholds})
@@ -28,9 +28,7 @@ def contents_of(folder, thresholds, *, hop_s=2.0, failures=0):
     latencies.close()
     log = HopLog(run, Layout({"app": "command", "db": "command"}))
     for at_s in range(LENGTH_S):
-        log.append(
-            Row(NOW + at_s * S, NOW + (at_s + 1) * S, {hop(one): calls(20, hop_s) for one in ("load>app", "app>db")})
-        )
+        log.append(Row(NOW + at_s * S, NOW + (at_s + 1) * S, {hop(one): calls(20, hop_s) for one in hops}))
     return read_contents(run, judge(run))
 
 
@@ -56,6 +54,22 @@ def test_only_a_failed_time_limit_gets_the_line(tmp_path, thresholds, service):
 def test_a_miss_that_the_sockets_do_not_show_names_no_service(tmp_path):
     contents = contents_of(tmp_path, {"p95": "< 500ms"}, hop_s=0.01)
     assert (waiting.waiting_of(contents).service, summary_of(contents).waiting) == ("", waiting.NOWHERE)
+
+
+@pytest.mark.parametrize(
+    ("run", "has_sends", "is_shown"),
+    [
+        ({"hop_s": 8}, True, False),
+        ({"hop_s": 8}, False, True),
+        ({"hop_s": 8, "failures": 1}, True, True),
+        ({"hop_s": 2}, True, True),
+    ],
+)
+def test_messages_that_expect_no_reply_are_no_waiting_calls(tmp_path, run, has_sends, is_shown):
+    contents = contents_of(tmp_path, {"p95": "< 500ms"}, hops=["load>app"], **run)
+    if has_sends:
+        contents.latency.evidence.one_way.add("rpc send")
+    assert bool(summary_of(contents).waiting) == is_shown
 
 
 def test_an_error_in_the_search_is_shown_and_changes_no_result(tmp_path, monkeypatch):

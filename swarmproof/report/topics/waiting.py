@@ -26,7 +26,9 @@ from swarmproof.judge.questions import FAILING
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
 from swarmproof.records.internal_errors import line_of
 from swarmproof.records.measurements.during import periods_of
+from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.report.numbers import count, in_words, some
 from swarmproof.targets.stores.activity import StoreActivity
@@ -75,8 +77,26 @@ def _first_waiting(contents: "Contents") -> Waiting | None:
     for question, is_missed_limit in _questions(contents):
         waiting = find_waiting(contents.hops, question)
         if waiting is not None and (waiting.path or is_missed_limit):
-            return waiting
+            return None if _awaited_no_reply(contents, question, waiting) else waiting
     return None
+
+
+def _awaited_no_reply(contents: "Contents", question: Question, waiting: Waiting) -> bool:
+    """Whether the load's own records show that its oldest unanswered call was no request.
+
+    To a socket, a message that expects no reply looks like a call. So does a request that has timed out.
+    """
+    store, figures = contents.with_warm_up or contents.latency, waiting.figures
+    evidence = store.evidence
+    if len(waiting.path) != 1 or figures is None or round(figures.gone) or not evidence.one_way:
+        return False
+    names = [name for name in store.operations() if evidence.role_of(name) is not Role.PUSH]
+    since_ns = min((begin_ns for begin_ns, _ in question.periods), default=question.load[1])
+    if any(any(store.outcomes(name, int(since_ns / NS_PER_S - figures.oldest_s))[1:3]) for name in names):
+        return False
+    waits_us = [store.histogram(name).max_us for name in names] + [us for _, us in store.unanswered().values()]
+    # Shorter waits that had not ended are not recorded.
+    return max(max(waits_us, default=0) / US_PER_S, evidence.longest_blocked_s) + BLOCKED_AFTER_S < figures.oldest_s
 
 
 def _questions(contents: "Contents") -> Iterator[tuple[Question, bool]]:
