@@ -18,7 +18,7 @@ from time import monotonic_ns
 from typing import Any, Final, NamedTuple, cast
 
 import websocket
-from gevent import getcurrent
+from gevent import GreenletExit, getcurrent
 from locust import User
 from locust.env import Environment
 from websocket import ABNF
@@ -68,12 +68,12 @@ class RecordedWebSocket(websocket.WebSocket):
         self._recording = recording
         self._sent: deque[_Sent] = deque(maxlen=MAX_UNANSWERED)
         self._calls = calls or LibraryCalls(recording.request_type)
-        self._lost_ns = 0
+        self._lost_ns = self._pushes = 0
 
     def connect(self, url: str, **library_options: Any) -> None:
         """Connect as the library does, and record the attempt as "connect"."""
         begun_ns = monotonic_ns()
-        self._lost_ns = 0
+        self._lost_ns = self._pushes = 0
         try:
             with unobserved():
                 super().connect(url, **library_options)  # type: ignore[no-untyped-call]
@@ -114,6 +114,8 @@ class RecordedWebSocket(websocket.WebSocket):
             raise
         except BaseException as error:  # its user is stopped
             self._calls.unanswered(self, is_lost=True)
+            if isinstance(error, GreenletExit) and not self._sent and self._pushes != 1:  # one may be a greeting
+                self._note_open_wait(begun_ns)
             while self._sent:
                 sent = self._sent.popleft()
                 self._recording.interrupted(sent.name, sent.intended_ns, Call(), error, call_ns=sent.call_ns)
@@ -144,9 +146,16 @@ class RecordedWebSocket(websocket.WebSocket):
 
     @bookkeeping
     def _note_push(self, name: str, at_ns: int) -> None:
+        self._pushes += 1
         recorder.evidence.unasked[self._recording.operation(name)][at_ns // NS_PER_S] += 1
         if Rehearsal.journal:
             Rehearsal.journal.note_taken_push(is_reported_next=True)
+
+    @bookkeeping
+    def _note_open_wait(self, begun_ns: int) -> None:
+        end_ns = max(recorder.latency.stopped_ns or monotonic_ns(), begun_ns)
+        operation = self._recording.operation("message")
+        recorder.evidence.streams.add_open_wait(operation, end_ns - begun_ns, end_ns, is_due=True)
 
     def _fail(self, error: Exception, begun_ns: int = 0) -> None:
         """A call of the library's raised."""

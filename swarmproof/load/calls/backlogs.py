@@ -21,6 +21,8 @@ class Arrival:
     at_ns: int
     #: It has completed a request, so it cannot complete another.
     is_answer: bool = False
+    #: Its name in the statistics, once it is recorded.
+    row: str = ""
 
     def belongs_to(self, name: str | None, stream: Any) -> bool:
         """Whether the push has this name and this stream. None stands for any."""

@@ -130,11 +130,11 @@ class Pushes:
     def _is_overdue(self) -> bool:
         return self._deadline_ns is not None and monotonic_ns() > self._deadline_ns
 
-    def _offer(self, arrival: Arrival, row: str = "") -> None:
+    def _offer(self, arrival: Arrival) -> None:
         if not self._is_closed and arrival.belongs_to(self._name, self._stream):
             self._backlog.add(arrival)
-            if row and len(self._rows) < MAX_NAMES:
-                self._rows.add(row)
+            if arrival.row and len(self._rows) < MAX_NAMES:
+                self._rows.add(arrival.row)
             self._arrived.set()
 
 
@@ -149,7 +149,6 @@ class Inbox:
         "_iterators",
         "_previous_by_row",
         "_previous_ns",
-        "_row",
         "_session",
         "_setup_streams",
         "_share_bytes",
@@ -163,8 +162,6 @@ class Inbox:
     def __init__(self, client: "CallClient") -> None:
         self._client = client
         self._session: Any = None
-        #: That of the push which is being distributed.
-        self._row = ""
         self._iterators: list[weakref.ref[Pushes]] = []
         #: The subscriptions of `on_connect`. The server may reject one after that has returned.
         self._setup_streams: tuple[Any, ...] = ()
@@ -228,9 +225,9 @@ class Inbox:
         client, push = self._client, arrival.push
         connection, connector = client.connection, client.connector
         if type(push) is not StreamEnd or push.error is not None:
-            self._record(push, arrival.size_bytes, arrival.at_ns)
-        else:
-            self._row = ""
+            self._record(arrival)
+        elif not connector.is_reader:
+            client.push_recording.note_end_of_pushes(client.row_of(push), push.name)
         if self.exchanges or self._iterators:
             self._offer(arrival)
         # `is_ready` implies the slower test.
@@ -253,7 +250,7 @@ class Inbox:
             exchange.offer(arrival)
         for known in self._iterators:
             if (iterator := known()) is not None and iterator._session is self._session and not iterator._is_overdue:
-                iterator._offer(arrival, self._row)
+                iterator._offer(arrival)
 
     def _discard_before_requests(self) -> None:
         self._trimmed_at_id = self._client.connection.last_id
@@ -271,8 +268,8 @@ class Inbox:
             self._previous_by_row = dict.fromkeys(self._previous_by_row, connection.opened_ns)
             self._greetings = Backlog(self.limit_bytes) if connector.has_on_connect else None
 
-    def _record(self, push: Push, size_bytes: int, now_ns: int) -> None:
-        client = self._client
+    def _record(self, arrival: Arrival) -> None:
+        client, push, now_ns = self._client, arrival.push, arrival.at_ns
         recording, name = client.push_recording, push.name
         previous_ns, self._previous_ns = self._previous_ns, now_ns
         since_ns: int | None = None
@@ -280,7 +277,7 @@ class Inbox:
         connection, connector = client.connection, client.connector
         was_ready, connection.is_ready, connector.is_in_push = connection.is_ready, False, True
         try:
-            name = self._row = client.row_of(push)
+            name = arrival.row = client.row_of(push)
             if push.error is None:
                 if client.has_sent_at and (sent_at_s := client.user.sent_at(push.payload)) is not None:
                     handled_ns, wall_ns = clocks.read()  # the push may have waited since `now_ns`
@@ -307,7 +304,7 @@ class Inbox:
         if since_ns is None:
             since_ns = previous_ns
             recorder.evidence.intervals.add(operation)
-        recording.succeeded(name, since_ns, since_ns, now_ns, size_bytes, push.payload)
+        recording.succeeded(name, since_ns, since_ns, now_ns, arrival.size_bytes, push.payload)
 
     def _check_for_flood(self) -> None:
         """Replies wait behind unread pushes, so the times measured on such a connection would be the client's."""

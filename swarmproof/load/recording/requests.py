@@ -511,6 +511,11 @@ class Recording:
         """The script expects no more pushes in these rows, or in any, until it listens to `topic` again."""
         self.service.stop_listening(monotonic_ns(), None if names is None else list(map(self.operation, names)), topic)
 
+    @bookkeeping
+    def note_end_of_pushes(self, name: str, topic: str) -> None:
+        """The server has ended the subscription `topic`, whose pushes are in this row, without an error."""
+        self.service.note_end_of_pushes(self.operation(name), monotonic_ns(), topic)
+
     def note_unchecked(self, name: str) -> None:
         """A reply to this operation was accepted without a look at its content."""
         try:

@@ -72,8 +72,11 @@ class StreamWaits:
         self.for_events: dict[str, dict[WaitKey, Waits]] = {}
         #: Metric -> (second, class of the time that had passed) -> how many of its values were never measured.
         self.missing: dict[str, Counter[tuple[int, int]]] = {}
-        #: Likewise, the times that were still running when their users were stopped.
+        #: Likewise, the times that were still running when their users were stopped. The waits for pushes are
+        #: here too, by request name.
         self.unended: dict[str, Counter[tuple[int, int]]] = {}
+        #: Likewise, the waits after a push that came once. It is a greeting, unless another process saw it repeat.
+        self.unrepeated: dict[str, Counter[tuple[int, int]]] = {}
 
     def add_wait(
         self, name: str, waited_ns: int, end_ns: int, outcome: str, *, is_first: bool, for_event: bool = False
@@ -105,6 +108,10 @@ class StreamWaits:
         """Record that a time of `metric` was still running when its user was stopped."""
         _count(self.unended, metric, passed_ns, now_ns)
 
+    def add_open_wait(self, name: str, passed_ns: int, now_ns: int, *, is_due: bool) -> None:
+        """Record a stopped user's last wait for a push. `is_due`: a further one is known to follow as a rule."""
+        _count(self.unended if is_due else self.unrepeated, name, passed_ns, now_ns)
+
     def flowing_seconds(self, name: str | None = None) -> set[int]:
         """Return the seconds in which data arrived on a stream of this name, or of any."""
         tables = self.by_name.values() if name is None else [self.by_name.get(name, {})]
@@ -114,7 +121,7 @@ class StreamWaits:
         """Return all since the last call, as plain data; empty if there is nothing."""
         # The garbage collector may end a stream meanwhile.
         waits, self.by_name, self.for_events = self._waits(), {}, {}
-        counted, self.missing, self.unended = self._counted(), {}, {}
+        counted, self.missing, self.unended, self.unrepeated = self._counted(), {}, {}, {}
         taken = {
             kind: [
                 [name, *key, one.total_s, one.longest_s, one.end_s]
@@ -143,7 +150,7 @@ class StreamWaits:
         return {"waits": self.by_name, "event_waits": self.for_events}
 
     def _counted(self) -> dict[str, dict[str, Counter[tuple[int, int]]]]:
-        return {"missing": self.missing, "unended": self.unended}
+        return {"missing": self.missing, "unended": self.unended, "unrepeated": self.unrepeated}
 
 
 def _merge(table: dict[WaitKey, Waits], key: WaitKey, total_s: float, longest_s: float, end_s: float) -> None:

@@ -37,6 +37,8 @@ class ClassService:
         #: The gaps that the current report has found, by route and second. All listeners of a rare push are in one
         #: nearly all the time, so they are only counted.
         self.gaps: dict[tuple[str, int], Interruption] = {}
+        #: For each push of each user that has stopped: the arguments of `StreamWaits.add_open_wait`.
+        self.open_waits: list[tuple[str, int, int, bool]] = []
         self.unserved: Counter[int] = Counter()
         self.active_users = self.longest_idle_ns = 0
 
@@ -53,6 +55,9 @@ class ClassService:
     def report(self, evidence: Evidence) -> None:
         for row in self.ended.rows():
             evidence.interruptions.add_ended(row)
+        while self.open_waits:
+            name, waited_ns, end_ns, is_due = self.open_waits.pop()
+            evidence.streams.add_open_wait(name, waited_ns, end_ns, is_due=is_due)
         account = evidence.load.classes[self.name]
         account.has_service = True
         account.unserved.update(self.unserved)

@@ -27,6 +27,8 @@ class Peers:
 
     users: int = 0
     longest_ns: int = 0
+    #: Whether any user has got it twice on one connection, so that it is no greeting.
+    has_repeated: bool = False
 
 
 @dataclass(slots=True)
@@ -54,6 +56,9 @@ class Rhythm:
     #: Until when a push may only be the snapshot that follows a reconnection, and the latest push before that.
     snapshot_until_ns: int = 0
     earlier_ns: int = 0
+    #: When the script left these pushes or the server ended them, and the topic that asks for them again.
+    left_ns: int = 0
+    left_topic: object = None
 
     @property
     def news_ns(self) -> int:
@@ -95,6 +100,21 @@ class Rhythm:
     def learn_lull(self, silence_ns: int) -> None:
         """One lull may be a fault, but a second one shows that the pushes come in phases."""
         self.usual_ns, self.lull_ns = max(self.usual_ns, min(self.lull_ns, silence_ns)), silence_ns
+
+    def leave(self, at_ns: int, topic: object) -> None:
+        """No further push is due. That does not apply if the script has already come back and listened in vain."""
+        if self.left_ns < self.last_ns and not self.excused_ns:
+            self.left_ns, self.left_topic = max(at_ns, self.last_ns), topic
+
+    def ask_again(self, topic: object) -> None:
+        if self.left_topic in (None, topic):
+            self.left_ns = 0
+
+    def open_wait_ns(self, now_ns: int) -> int:
+        """Return for how long the user has listened since the latest push; 0 if it left them before it was stopped."""
+        if self.last_ns <= self.left_ns < now_ns - LONG_NS:
+            return 0
+        return max(min(self.paused_ns or now_ns, now_ns) - self.last_ns - self.excused_ns, 0)
 
     def pause(self, at_ns: int, topic: object) -> None:
         self.paused_ns, self.topic, self.stream = self.paused_ns or max(at_ns, self.last_ns), topic, None

@@ -48,6 +48,7 @@ class UserService:
         "_copies",
         "_counted_s",
         "_destination",
+        "_disconnected_ns",
         "_failed_ns",
         "_gap_ns",
         "_gaps",
@@ -58,6 +59,7 @@ class UserService:
         "_open",
         "_path",
         "_reconnected",
+        "_replaced_ns",
         "_replies",
         "_rhythms",
         "_seen_ns",
@@ -95,6 +97,8 @@ class UserService:
         self._reconnected: Interruption | None = None
         self._noticed_s: float | None = None
         self._closed_ns = self._connected_ns = self._failed_ns = self._idle_since_ns = self._counted_s = 0
+        #: When a connection was last lost, or closed by the script, and the same for the one before the latest.
+        self._disconnected_ns = self._replaced_ns = 0
         self._was_asleep = False
         #: The value of `served_ns` at the latest report, how often it has changed, and its longest ordinary step.
         self._seen_ns = self._gaps = self._gap_ns = 0
@@ -327,13 +331,14 @@ class UserService:
                 self._reconnected = self._take(_CONNECTION, at_ns)
                 for rhythm in self._rhythms.values():
                     rhythm.expect_snapshot(at_ns)
-            self._connected_ns = at_ns
+            self._connected_ns, self._replaced_ns = at_ns, self._disconnected_ns
             self.listen(at_ns)
 
     def note_connection_failure(self, name: str, began_ns: int, at_ns: int) -> None:
         if row := self._reconnected:
             row.has_relapsed, row.end_s = True, max(row.end_s, at_ns / NS_PER_S)
             self._settle_reconnection()
+        self._disconnected_ns = at_ns
         self._fail(_CONNECTION, name, began_ns, at_ns, bool(self.served_ns or self._connected_ns))
 
     def _settle_reconnection(self, served_ns: int = 0) -> None:
@@ -366,6 +371,7 @@ class UserService:
         try:
             self.note_activity(at_ns)
             for rhythm in self._rhythms.values():
+                rhythm.ask_again(topic)
                 if rhythm.topic is not Stream and (topic is None or rhythm.topic in (None, topic)):
                     rhythm.resume(at_ns)
         except Exception as error:
@@ -376,12 +382,20 @@ class UserService:
         """The script expects no more pushes of these names, or of any, until it listens to `topic` again."""
         try:
             routes = None if names is None else set(map(route_of, names))
+            if routes is None:
+                self._disconnected_ns = at_ns
             for route, rhythm in self._rhythms.items():
                 if rhythm.topic is not Stream and (routes is None or route in routes) and not self._closed_ns:
+                    rhythm.leave(at_ns, topic)
                     rhythm.pause(at_ns, topic)
         except Exception as error:
             internal_errors.add_and_log(error)
             raise
+
+    def note_end_of_pushes(self, name: str, at_ns: int, topic: str) -> None:
+        """The server has ended a subscription in order. The user may still be unserved, but no wait is open."""
+        if rhythm := self._rhythms.get(route_of(name)):
+            rhythm.left_ns, rhythm.left_topic = max(at_ns, rhythm.last_ns), topic
 
     def read_stream(self, name: str, stream: Stream, at_ns: int) -> None:
         if not self._closed_ns:
@@ -401,6 +415,8 @@ class UserService:
         return self._rhythms.setdefault(route, Rhythm(name, at_ns, self._shared.peers[route]))
 
     def _note_gap(self, route: str, rhythm: Rhythm, at_ns: int) -> None:
+        if max(self._connected_ns, self._disconnected_ns) < rhythm.last_ns < at_ns:
+            rhythm.peers.has_repeated = True
         if rhythm.is_overdue(at_ns):
             self._note_silence(route, rhythm, at_ns)
         if (row := self._open.get((_PUSH, route))) is None:
@@ -537,6 +553,7 @@ class UserService:
                 self._note_final_silence()
                 if self._rhythms or self._reconnected:
                     self._note_final_waits(at_ns)
+                    self._note_open_waits(min(at_ns, self._shared.stopped_ns or at_ns))
         except Exception as error:
             internal_errors.add_and_log(error)
             raise
@@ -552,6 +569,17 @@ class UserService:
         if self._reconnected:
             self._reconnected.is_primary = not is_counted
             self._settle_reconnection()
+
+    def _note_open_waits(self, end_ns: int) -> None:
+        """Record the last wait for each push, however irregular, for the limits. A stream records its own."""
+        for rhythm in self._rhythms.values():
+            if rhythm.topic is Stream:
+                continue
+            waited_ns, is_due = rhythm.open_wait_ns(end_ns), rhythm.peers.has_repeated
+            if not is_due and rhythm.history_ns and rhythm.last_ns < self._replaced_ns:  # once per connection
+                waited_ns = max(min(waited_ns, (rhythm.paused_ns or end_ns) - self._connected_ns), 0)
+                is_due = waited_ns > LONG_NS
+            self._shared.open_waits.append((rhythm.name, waited_ns, end_ns, is_due))
 
     def _note_final_silence(self) -> None:
         overdue_ns = self.served_ns + overdue_after_ns(self._gap_ns)

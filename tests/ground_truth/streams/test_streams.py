@@ -187,7 +187,7 @@ def test_a_stream_that_stalls_for_good_does_not_pass(tmp_path: Path, client: str
 @pytest.mark.extended
 @with_clients_in_turn("script, then", [("events", "ping"), ("events_without_block", "beat")])
 def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script: str, then: str) -> None:
-    gap = f"p95{{event gap {NAME}}}"
+    gap, longest = f"p95{{event gap {NAME}}}", f"max{{event gap {NAME}}}"
     found = run(
         tmp_path,
         client,
@@ -195,9 +195,10 @@ def test_heartbeats_do_not_hide_a_dead_feed(tmp_path: Path, client: str, script:
         f"events=30&gap=0.03&then={then}",
         {then: USERS},
         hold_s=4,
-        thresholds={gap: "< 500ms"},
+        thresholds={gap: "< 500ms", longest: "< 2s"},
     )
     assert len(found.logged(then)) == USERS
+    assert found.limits[longest]["holds"] is False
     assert (found.exit_code, found.observed) == (2, {"open outage"}), found.result.output
     assert (found.limits[gap]["measured"] < 0.5, found.limits[gap]["holds"]) == (True, None)
 

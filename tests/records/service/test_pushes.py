@@ -2,6 +2,7 @@
 
 import pytest
 
+from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.rhythm import Peers, Rhythm
 from tests.records.service.process import fail, ns, reply, ticks
@@ -194,3 +195,42 @@ def test_a_listener_adopts_the_average_gap_only_when_it_seems_overdue(silence_s,
     rhythm_with(peers := Peers(), 10, 10, 10)
     rhythm = rhythm_with(peers, 2, 2, 2)
     assert (rhythm.is_overdue(ns(silence_s)), rhythm.usual_ns) == (is_overdue, ns(usual_s))
+
+
+def open_wait_s(process, user):
+    user.close(ns(30))
+    process.report(30)
+    ((_, length),) = process.stored.streams.unended.get(TICK, [(0, 0)])
+    return pytest.approx(lower_bound_s(length), rel=0.03, abs=0.01)
+
+
+@pytest.mark.parametrize(("times_s", "waited_s"), [((2,), 0), ((2, 3), 27), ((2, 4, 6, 8), 22), ((2, 29.5), 0.5)])
+def test_the_last_wait_is_recorded_unless_the_push_is_a_greeting(process, user, times_s, waited_s):
+    push(user, *times_s)
+    assert open_wait_s(process, user) == waited_s
+
+
+@pytest.mark.parametrize(("greetings_s", "waited_s"), [((2, 4, 6), 0), ((2, 4), 24)])
+def test_a_push_for_each_connection_is_awaited_until_it_has_come(process, user, greetings_s, waited_s):
+    for at_s in (2, 4, 6):
+        user.stop_listening(ns(at_s - 1))
+        user.note_connection(ns(at_s - 0.01))
+        push(user, *[at_s] * (at_s in greetings_s))
+    user.stop_listening(ns(30))
+    assert open_wait_s(process, user) == waited_s
+
+
+@pytest.mark.parametrize(("topic", "waited_s"), [(None, 0), ("other", 0), ("tick", 10)])
+def test_pushes_that_the_script_has_left_are_awaited_only_if_it_asks_again(process, user, topic, waited_s):
+    push(user, 2, 3)
+    user.stop_listening(ns(3), [TICK], "tick")
+    user.listen(ns(10), topic)
+    user.stop_listening(ns(20), [TICK], "tick")
+    assert open_wait_s(process, user) == waited_s
+
+
+def test_the_last_wait_ends_with_the_load(process, user):
+    push(user, 2, 3)
+    process.service.stop(ns(10))
+    user.stop_listening(ns(29.9))
+    assert open_wait_s(process, user) == 7

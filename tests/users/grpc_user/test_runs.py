@@ -196,6 +196,17 @@ Ledger("late", listen=watching(3), follows=keys, within="2s")
 
 
 @pytest.mark.extended
+def test_a_stream_that_is_silent_at_the_end_misses_a_limit_on_its_gaps(run):
+    def meanwhile(live):
+        live.hold(2)
+        live.fault("pause app")
+        live.hold(3)
+
+    result = run(WATCHER, lines=4, meanwhile=meanwhile, thresholds={f"max{{event gap {COUNT}}}": "< 2s"})
+    assert [row["holds"] for row in result.checks["thresholds"].evidence["results"]] == [False], result.output
+
+
+@pytest.mark.extended
 @pytest.mark.parametrize("fault", [None, CUT, PAUSE], ids=["open", "cut", "stalled"])
 def test_a_stream_is_open_cut_or_stalled(run, fault):
     limits = {f"p50{{event gap {COUNT}}}": ["> 40ms", "< 200ms"]} if fault is None else {}

@@ -7,6 +7,7 @@ left too few samples, or if the run could not have missed it.
 import math
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from swarmproof.core.message import Message
@@ -18,6 +19,7 @@ from swarmproof.judge.checks.performance.limit_names import (
 )
 from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.checks.performance.open_waits import why_open_waits_may_miss
 from swarmproof.judge.checks.performance.selectors import selection_of
 from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss, why_refused_calls_may_miss
 from swarmproof.judge.verdict import plural
@@ -28,6 +30,7 @@ from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC, UNF
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.run_info import RunInfo
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -54,12 +57,19 @@ class Measured(Protocol):
     @property
     def load(self) -> dict[str, Any]: ...
 
+    @property
+    def info(self) -> RunInfo: ...
+
 
 def why_unproven(case: Measured, samples: Samples) -> Message | None:
     """Return why a limit is unknown although these samples keep it; None if it passes."""
     limit, selection = samples.limit, samples.selection
     unended = why_undecided(case, replace(limit, operation=str(selection.selector)) if selection else limit)
-    return Message(unended) if unended else why_values_are_missing(samples) or why_refused_calls_may_miss(samples)
+    if unended:
+        return Message(unended)
+    tolerated_s = partial(_tolerated_s, case, limit, user_class=samples.user_class)
+    why = why_open_waits_may_miss(samples, case.info, tolerated_s)
+    return why or why_values_are_missing(samples) or why_refused_calls_may_miss(samples)
 
 
 def why_undecided(case: Measured, limit: Limit) -> str:
