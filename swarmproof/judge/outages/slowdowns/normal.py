@@ -50,6 +50,11 @@ class Baseline:
     def has_load_fallen(self, earlier: int, later: int) -> bool:
         return any(_SAME_LOAD * now < was for was, now in zip(self._levels(earlier), self._levels(later), strict=True))
 
+    @property
+    def is_ramp(self) -> bool:
+        """Whether the load was still rising in these seconds."""
+        return self.has_load_fallen(self.stop - 1, self.first)
+
     @cached_property
     def _usual_levels(self) -> list[float]:
         levels = map(self._levels, interruptible(range(self.first, self.stop)))
@@ -64,12 +69,15 @@ class Baseline:
 class ResponseTimes:
     """The times of one name, or of several that differ in ids, beside their baseline."""
 
-    def __init__(self, requests: Requests, names: Sequence[str], baseline: Baseline) -> None:
+    def __init__(
+        self, requests: Requests, names: Sequence[str], baseline: Baseline, max_bound_s: float = math.inf
+    ) -> None:
+        """`max_bound_s` lowers the bound, but not below what the user's limits or long polls make normal."""
         self._requests, self._latency, self._baseline, self.names = requests, requests.latency, baseline, names
         self.before = self.ended_in(None, baseline.stop)
         late = self._when_warm()
         self.usual_s = median_s(late if late.total >= IN_A_ROW else self.before)
-        self.bound_s = slow_above_s(self.usual_s, requests.info)
+        self.bound_s = min(slow_above_s(self.usual_s, requests.info), max_bound_s)
         self._abandoned: list[Burst] = []
         self.accepted_s = 0.0
         if any(self._has_long_waits(name) for name in names):  # the rest reads all bursts

@@ -26,6 +26,7 @@ from swarmproof.judge.outages.slowdowns.comparison import (
     SlowStretch,
     excess,
     partly_slow_stretches,
+    slow_above_s,
     slow_stretches,
     total,
 )
@@ -188,9 +189,11 @@ class _Window:
     def _slowdown(self, name: str, series: _Series) -> Slowdown | None:
         """Return the worst one, or else the longest."""
         found = list(self._from_before_heal(name, series))
-        if most := self._of_majority(name, series):
+        most = max(self._of_majority(name, series), key=lambda slow: (slow.severity, slow.at_least_s), default=None)
+        if most:
             found.insert(0, _with_begin_of(found, most))
         found += [_with_begin_of(found, slow) for slow in self._of_minority(name, series, most)]
+        found += self._after_rise(name, series)
         return max(found, key=lambda slow: (slow.severity, self._impact.bounds_by(slow)[1]), default=None)
 
     def _from_before_heal(self, name: str, series: _Series) -> Iterator[Slowdown]:
@@ -234,16 +237,31 @@ class _Window:
                     is_falling=False,
                 )
 
-    def _of_majority(self, name: str, series: _Series) -> Slowdown | None:
+    def _after_rise(self, name: str, series: _Series) -> Iterator[Slowdown]:
+        """Yield one that lasts to the end by the bound of all times before the faults, if those were rising.
+
+        Their later half then does not show what is normal. Neither do all of them, so this never convicts.
+        """
+        if self._impact.next_s < math.inf or not self._trend_s(series, self._stop) or self._baseline.is_ramp:
+            return
+        whole = _Series()
+        for usual in series.members:
+            # Times that have stayed at their level before the faults have stopped rising.
+            bound_s = max(slow_above_s(median_s(usual.before), self._requests.info), _RISING * usual.usual_s)
+            times = ResponseTimes(self._requests, usual.names, self._baseline, bound_s)
+            whole.add(times, times.replies(self._first, self._stop), times.unanswered(self._first, self._stop))
+        for slow in self._of_majority(name, whole):
+            if slow.after_s is None:
+                usual_s = median_s(merge([times.before for times in whole.members]))
+                yield slow | Slowdown(doubt=SlowdownDoubt.EARLIER_RISE, usual_s=usual_s, at_least_s=0.0)
+
+    def _of_majority(self, name: str, series: _Series) -> Iterator[Slowdown]:
         if series.slow_replies < MIN_FAILURES:  # requests that only hang are an outage
-            return None
+            return
         resumed = min(series.by_second)
-        found = (
-            self._measure(name, series, stretch)
-            for stretch in interruptible(slow_stretches(series.by_second, series.usual))
-            if self._follows_fault(stretch, resumed) and self._is_unusual(series, stretch)
-        )
-        return max(found, key=lambda slow: (slow.severity, slow.at_least_s), default=None)
+        for stretch in interruptible(slow_stretches(series.by_second, series.usual)):
+            if self._follows_fault(stretch, resumed) and self._is_unusual(series, stretch):
+                yield self._measure(name, series, stretch)
 
     def _follows_fault(self, stretch: SlowStretch, resumed: int) -> bool:
         first, last, deadline_s = stretch.seconds[0], stretch.seconds[-1], self._impact.deadline_s

@@ -126,6 +126,48 @@ def test_a_doubt_is_unknown(doubt, harms, more) -> None:
     assert {found.doubt for found in slowdowns(run)} == {doubt}
 
 
+def spiked(rate: str, *harms: Harm, **more) -> Run:
+    """The server can serve 39 requests a second."""
+    server = Server(takes_s=4 / 39, spread=0.02, workers=4)
+    return played(*harms, load=RATE._replace(rate=rate, users=300), server=server, faults=(), run_time_s=30, **more)
+
+
+def test_times_that_were_rising_before_a_spike_do_not_show_what_is_normal() -> None:
+    run = spiked("41 for 10s, 60 for 2s, 41", limits=("recovery<60s",))
+    assert (run.result.verdict, run.result.limits) == ("unknown", (None,))
+    (found,) = slowdowns(run)
+    assert (found.doubt, found.after_s) == (Doubt.EARLIER_RISE, None)
+    assert found.slow_s > 5 * found.usual_s
+
+
+@pytest.mark.parametrize(
+    ("rate", "harms", "more"),
+    [
+        pytest.param("30 for 10s, 60 for 2s, 30", [], {}, id="below the capacity"),
+        pytest.param("30 for 10s, 60 for 2s, 30", [slow(0, 2, 0.1)], {}, id="a cold start"),
+        pytest.param("41 for 10s, 60 for 2s, 25", [], {}, id="the backlog drains"),
+        pytest.param("41 for 10s, 60 for 2s, 41", [], {"limits": ("p95<5s",)}, id="a limit holds"),
+    ],
+)
+def test_a_spike_passes_if_the_last_times_are_normal(rate, harms, more) -> None:
+    run = spiked(rate, *harms, **more)
+    assert (run.result.verdict, len(run.case.impacts)) == ("valid", 1)
+
+
+@pytest.mark.parametrize(
+    ("verdict", "delay_s", "load"),
+    [
+        pytest.param("valid", 0.3, USERS, id="they have stopped rising"),
+        pytest.param("unknown", 0.9, USERS, id="they rise further"),
+        pytest.param("valid", 0.9, USERS._replace(stages="8 for 7s, 10"), id="a ramp explains the rise"),
+    ],
+)
+def test_a_rise_before_the_fault_never_convicts_by_the_lower_bound(verdict, delay_s, load) -> None:
+    """Most requests before the fault took 10 ms, but those of its later half 310 ms."""
+    run = played(slow(5, 10, 0.3), slow(delay_s=delay_s), load=load._replace(think_s=(0.1, 0.3)))
+    assert run.result.verdict == verdict
+
+
 @pytest.mark.parametrize(("begin_s", "end_s", "verdict"), [(10, 18, "valid"), (10, 28, "invalid"), (18, 31, "invalid")])
 def test_the_recovery_time_lasts_until_times_are_normal(begin_s, end_s, verdict) -> None:
     result = played(slow(begin_s, end_s), limits=("recovery<5s", "recovery<25s")).result
