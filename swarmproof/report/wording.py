@@ -57,8 +57,9 @@ _SAYS_ALL = frozenset({"kill", "kill-compacting", "kill-election", "term", "paus
 _WIDE_S: Final = 1.0
 _IMPRECISIONS: Final[dict[str, str]] = {
     Imprecision.RARE_REQUESTS: "there were too few {requests} to show an earlier end",
+    Imprecision.LONG_REQUESTS: "even before the fault, {requests} took too long to show an earlier end",
     Imprecision.SINGLE_REQUESTS: "single {requests} were slow or failed until then",
-    Imprecision.SLOWDOWN: "{requests} may have been much slower than before until then",
+    Imprecision.SLOWDOWN: "{requests} may have stayed slow for the rest of that time",
     Imprecision.STALL: "a stall of the load generator hides its end",
     Imprecision.WHOLE_SECONDS: "the run has only counts per second",
 }
@@ -157,8 +158,9 @@ def why_imprecise(recovery: FaultRecovery) -> str:
         return ""
     seen = "no outage was seen"
     if recovery.at_least_s:
-        trouble = "trouble" if recovery.imprecision == Imprecision.SLOWDOWN else "outage"
-        seen = f"the {trouble} was last seen after {seconds_text(recovery.at_least_s)}"
+        # Slow requests go on ending after the lower bound of a slowdown.
+        what = "it took at least" if recovery.imprecision == Imprecision.SLOWDOWN else "the outage was last seen after"
+        seen = f"{what} {seconds_text(recovery.at_least_s)}"
     requests = f"requests of {recovery.name}" if recovery.name else "requests"
     reason = _IMPRECISIONS.get(recovery.imprecision, "").replace("{requests}", requests)
     return f"an upper bound: {seen}, but {reason}" if reason else f"an upper bound: {seen}"

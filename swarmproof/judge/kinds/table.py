@@ -472,6 +472,7 @@ KINDS: Final[dict[str, Kind]] = {
         remedy=f"{_SEE_THAT_TIME}; if outages are expected, add --tolerate outages",
         by_fault=True,
         tolerances=("outages", OVERLOAD),
+        unit="periods",
     ),
     kinds.SILENCE: Kind(
         RECOVERY,

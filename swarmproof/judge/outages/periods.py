@@ -68,6 +68,8 @@ class Incident:
     idle_since_s: float = math.inf
     #: From when on a stall of the generator may have kept the users from seeing its end.
     unobserved_since_s: float = math.inf
+    #: Whether most of the time after its last sign had successes, which may have been on their way before it.
+    has_replies_in_flight: bool = False
 
     @property
     def proven_until_s(self) -> float:
@@ -142,6 +144,9 @@ def outages_around(
             down_s = max(first_s, _down_s(part))
             bounds = begin_s, end_s, first_s + blur_s, down_s - blur_s
             found = Incident(name, FAILED if has_failed else HUNG, *bounds, has_ended, signs[0].first_s, needed > 1)
+            in_flight_until_s = first_s + line.in_flight_s
+            if 2 * in_flight_until_s > last_s + end_s and successes.between(last_s + GAP_S, in_flight_until_s):
+                found = replace(found, has_replies_in_flight=True)
             found = found.with_stalls(line.stalls)
             proven = [sign for sign in part if not line.may_be_idle(sign)]
             yield found if len(proven) == len(part) else replace(found, idle_since_s=max(_down_s(proven) - blur_s, 0))

@@ -71,6 +71,8 @@ class Imprecision(StrEnum):
 
     #: The next success came long after the last failure or wait.
     RARE_REQUESTS = "rare requests"
+    #: Requests succeeded earlier, but usually take so long that they may have been sent before the outage.
+    LONG_REQUESTS = "long requests"
     #: Some requests were slow or failed while others succeeded, and the fault may be the cause.
     SINGLE_REQUESTS = "single requests"
     STALL = "stall"

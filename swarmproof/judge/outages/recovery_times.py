@@ -31,6 +31,9 @@ def _upper_bounds(impact: Impact) -> Iterator[tuple[float, Imprecision, str]]:
     is_in_turn = impact.fault.kind in IN_TURN
     for name, outage in impact.outages.items():
         imprecision = Imprecision.RARE_REQUESTS if outage.is_exact else Imprecision.WHOLE_SECONDS
+        deciding = max(outage.incidents, key=lambda part: part.length_s if is_in_turn else part.end_s, default=None)
+        if outage.is_exact and deciding and deciding.has_replies_in_flight:
+            imprecision = Imprecision.LONG_REQUESTS
         if outage.last_s - outage.proven_until_s > PRECISE_S:
             has_stall = any(part.unobserved_since_s < math.inf for part in outage.incidents)
             imprecision = Imprecision.STALL if has_stall else Imprecision.RARE_REQUESTS

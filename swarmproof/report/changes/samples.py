@@ -6,6 +6,7 @@ from functools import cache
 from itertools import accumulate, chain, pairwise, starmap
 from typing import Final, NamedTuple, TypeVar
 
+from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, PHASES, Stretch
 from swarmproof.judge.checks.performance.thresholds import stretches_of
@@ -82,7 +83,7 @@ class Sample:
     times: Sequence[Histogram]
     max_us: int
     redirected: int
-    #: The requests that were in flight at a heal, and so are not in `inner`.
+    #: The successes that were in flight at a heal, and so are not in `inner`.
     outlasting: int
 
     @property
@@ -115,7 +116,8 @@ class Phases:
         self._periods = periods_of(faults, whole[1])
         found = {phase: stretches_of(faults, phase, whole) for phase in PHASES}
         self.stretches = {phase: stretches for phase, stretches in found.items() if stretches} or {WHOLE: [whole]}
-        self._filled = joined(filled_seconds(self._periods, *whole))
+        self._filled_seconds = filled_seconds(self._periods, *whole)
+        self._filled = joined(self._filled_seconds)
 
     def length_s(self, stretches: Iterable[Stretch]) -> float:
         return sum(self.span.overlap_s(*stretch) for stretch in stretches)
@@ -136,6 +138,8 @@ class Phases:
         if phase == DURING:
             times, inner = times_during(series.times, self._periods, *self._whole), self._filled or stretches
             outlasting = times.certain.total - sum(series.times(*stretch).total for stretch in self._filled)
+            if outlasting:
+                outlasting = max(outlasting - self._failures_after_heals(series, times.certain.max_us), 0)
         elif phase == AFTER:
             times = [times_after(series.times, self._periods, stretches[0][0], self._whole[1])]
         else:
@@ -150,6 +154,13 @@ class Phases:
             redirected,
             outlasting,
         )
+
+    def _failures_after_heals(self, series: Series, longest_us: int) -> int:
+        """Return the most requests that can have been in flight at a heal, and then did not succeed."""
+        heals = (period.end_ns // NS_PER_S for period in self._periods)
+        stop = self._whole[1]
+        seconds = {at_s for heal in heals for at_s in range(heal, min(heal + longest_us // US_PER_S + 2, stop))}
+        return series.outcomes(joined(seconds - self._filled_seconds)).counts.failed
 
     def lowest_rate(self, series: Series, length_s: float) -> float:
         """Return the fewest successes per second in any period of this length shortly before the faults.

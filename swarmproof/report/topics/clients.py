@@ -112,12 +112,15 @@ def _times(store: LatencyStore) -> str:
     if not store.responses():
         return ""
     has_failures = store.outcomes()[FAILED] or store.outcomes()[UNKNOWN] or store.without_response.total()
-    times = store.waited() if has_failures else store.histogram()
+    whole = store.histogram()
+    times = store.waited() if has_failures else whole
     if not times.total:
         return ""
     if store.has_only_intervals():
         return f"the longest wait for a push was {time_text(times.max_us)}"
-    text = (
-        f"p99 {time_text(times.percentile_us(99))}" if supports(times.total, 99) else f"max {time_text(times.max_us)}"
-    )
-    return text + " (including waits for pushes)" * bool(store.pushes().intervals)
+    has_p99 = supports(times.total, 99)
+    shown, in_table = (time_text(one.percentile_us(99) if has_p99 else one.max_us) for one in (times, whole))
+    notes = ["including waits for pushes"] * bool(store.pushes().intervals)
+    if shown != in_table and (left_out := whole.total - times.total) > 0:
+        notes.append(f"without {some(left_out, 'request')} that did not succeed")
+    return f"{'p99' if has_p99 else 'max'} {shown}" + f" ({', and '.join(notes)})" * bool(notes)

@@ -104,7 +104,11 @@ def busy_seconds_text(load: LoadInfo) -> str:
         which = f" (at {named}{', ...' if len(lagged) > _SECONDS_NAMED else ''})"
     whose = "that second" if len(lagged) == 1 else "those seconds"
     state = "held up" if was_held_up(load) else "overloaded"
-    text = f"the load generator was {state} for {some(length_s, 'second')}{which}"
+    text = (
+        f"the load generator was {state} in {some(length_s, 'different second') if length_s > 1 else '1 second'}{which}"
+    )
+    if load.stalls and (percent := round(100 * load.stalls.share)):
+        text += f", for {percent}% of the time in all"
     return f"{text}, and the response times of {whose} include its delay"
 
 

@@ -56,3 +56,19 @@ def test_a_ledger_without_a_loss_says_what_was_wrong(tmp_path):
 )
 def test_a_deadline_counts_from_the_end_of_the_last_active_fault(kind, healed_s, words):
     assert end_in_words(Impact(FaultRecord(1, kind, "db", healed_ns=12 * S), 10, 30, healed_s)) == words
+
+
+@pytest.mark.parametrize(("outcome", "is_total"), [(FAILED, True), (OK, False)])
+def test_timeouts_that_outlast_a_fault_do_not_count_as_successes(tmp_path, outcome, is_total):
+    """Only the requests that were in flight at the end of the fault have `outcome`."""
+    contents = killed(tmp_path, during=lambda at_ns: (2 * S, outcome if at_ns >= 112.5 * S else FAILED))
+    assert (contents.changes.rows[0].phases["during"].error_ratio == 1) == is_total
+
+
+@pytest.mark.parametrize(("slow", "ending"), [(2, "p99 500 ms (without 38 requests"), (0, "p99 64.0 ms")])
+def test_a_time_that_differs_from_the_table_says_what_it_leaves_out(tmp_path, slow, ending):
+    contents = killed(
+        tmp_path, during=lambda at_ns: (500 * MS, OK) if at_ns < (110.45 + slow / 10) * S else (MS, FAILED)
+    )
+    contents.faults = []
+    assert clients_text(contents, Value.YES).removesuffix(" that did not succeed)").endswith(ending)

@@ -95,10 +95,12 @@ def of_impacts(case: Case) -> Iterator[Observation]:
                 # It recovered in time, although the next success may have come after the deadline.
                 end_s = min(end_s, impact.deadline_s - 1e-3)
                 begin_s = min(max(begin_s, impact.begin_s + 1e-3), end_s)
-                text, step = f"{in_words(name)} had an outage", ""
+                text, step, number = f"{in_words(name)} had an outage", "", len(outage.periods)
                 if impact.fault.is_scheduled_load and not outage.failed:
                     text, step = f"{in_words(name)} had long waits in the spike", _LIMIT_WAITS
-                yield Observation(OUTAGE, name, text, _ns(begin_s), _ns(end_s), len(outage.periods), next_step=step)
+                    if name in impact.slowdowns:  # the periods without a reply are only a part of the waits
+                        text, end_s, number = f"{in_words(name)} had long waits that began in the spike", begin_s, 1
+                yield Observation(OUTAGE, name, text, _ns(begin_s), _ns(end_s), number, next_step=step)
 
 
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
@@ -286,7 +288,7 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
             )
         elif not incident.has_ended:
             if _unexcused_s(case, incident) >= case.recovery_bound_s:
-                kind, message = LASTING_OUTAGE, Message(f"{text}, past the deadline of {case.recovery_bound_s:g} s")
+                kind, message = LASTING_OUTAGE, Message(_describe_lasting(case, incident))
             elif case.outages.requests.planned.is_silent(_names_of(case, [name]), incident.end_s - RELAPSE_S, math.inf):
                 text = f"{in_words(name)} had worked, then {_symptom(case, incident)} until its class was done"
                 message = Message(text, f"{SEE_EXAMPLES}; to see whether it recovers, let that class work for longer")
@@ -337,6 +339,17 @@ def _describe(case: Case, incident: Incident) -> str:
     if incident.has_ended:
         return f"{name} had an outage: it {_symptom(case, incident)}"
     return f"{name} had worked, then {_symptom(case, incident)}, and had not recovered when the load ended"
+
+
+def _describe_lasting(case: Case, incident: Incident) -> str:
+    """Its period follows the sentence, and may be shorter than the deadline if earlier outages count with it."""
+    deadline = f"past the deadline of {case.recovery_bound_s:g} s"
+    if incident.last_s - incident.first_s >= case.recovery_bound_s:
+        return f"{_describe(case, incident)}, {deadline}"
+    return (
+        f"{in_words(incident.name)} had worked, then {_symptom(case, incident)} on and off "
+        f"for {_unexcused_s(case, incident):.1f} s, {deadline}; the load ended in the last of these outages"
+    )
 
 
 def _ends_in_overload(case: Case, incident: Incident) -> bool:

@@ -13,6 +13,7 @@ from tests.ground_truth.simulator.user import DIAL
 from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     NEVER,
+    START_S,
     Sent,
     fault,
     incident,
@@ -38,6 +39,7 @@ def observed(case, found):
         (incident(5, 8), kinds.OUTAGE, "had an outage: it failed"),
         (incident(25), kinds.OPEN_OUTAGE, "use -t 40s"),
         (incident(15), kinds.LASTING_OUTAGE, "deadline of 10 s"),
+        (incident(25, series_s=START_S + 5), kinds.LASTING_OUTAGE, "on and off for 25.0 s"),
         (incident(15, symptom=IDLE), kinds.OPEN_OUTAGE, "stalled or idle"),
         (incident(5, 8, SILENT, doubt=DOUBT), kinds.SILENCE, DOUBT),
         (incident(15, symptom=SILENT, doubt=DOUBT), kinds.OPEN_OUTAGE, "timeout"),

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S, Wait, awaited
-from swarmproof.judge.outages.recovery import RecoveryTime, Slowdown
+from swarmproof.judge.outages.recovery import Imprecision, RecoveryTime, Slowdown
 from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
 from swarmproof.judge.outages.subjects import RARE_NAMES
@@ -152,6 +152,22 @@ def test_times_that_were_rising_before_a_spike_do_not_show_what_is_normal() -> N
 def test_a_spike_passes_if_the_last_times_are_normal(rate, harms, more) -> None:
     run = spiked(rate, *harms, **more)
     assert (run.result.verdict, len(run.case.impacts)) == ("valid", 1)
+
+
+def test_long_waits_that_outlast_a_spike_are_reported_with_only_their_begin() -> None:
+    run = spiked("20 for 8s, 70 for 4s, 20", Harm(Effect.HOLD, 9, 10))
+    (ruling,) = run.check.rulings
+    assert slowdowns(run)[0].after_s > 8
+    assert (ruling.count, ruling.to_s) == (1, ruling.from_s)
+
+
+@pytest.mark.parametrize(
+    ("server", "rate", "imprecision"),
+    [(Server(0.1, 1.2), "30", Imprecision.LONG_REQUESTS), (Server(), "0.5", Imprecision.RARE_REQUESTS)],
+)
+def test_frequent_requests_are_not_called_too_few(server, rate, imprecision) -> None:
+    run = played(Harm(Effect.FAIL, 10, 10.4), load=RATE._replace(rate=rate), server=server, faults=(Fault(10, 11),))
+    assert [found.imprecision for found in RecoveryTime.of(run.check.evidence).faults] == [imprecision]
 
 
 @pytest.mark.parametrize(
