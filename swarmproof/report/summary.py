@@ -1,8 +1,8 @@
 """A run's answers as people read them. The console, the reports, the live page and `RunResult` all show this.
 
 verdict INVALID   orders: 22 of 145 acknowledged writes were lost when db was killed
-clients   3 of 148 requests failed, none was wrong; POST /orders: 12% failed during the fault
-lost      22 of 145, all acknowledged in the 0.8 s before the kill
+clients   3 of 148 requests failed; no reply was wrong
+lost      22 of 145 writes, all acknowledged in the 0.8 s before the kill
 recovery  every request worked again within 5.38 s
 limits    none were set
 test      20 users ran 148 tasks; the script raised no exception; the load generator kept up

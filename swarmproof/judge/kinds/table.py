@@ -56,7 +56,7 @@ _WEAKER_CLAIM: Final = "see the counterexample (--details); if the store allows 
 _SIMPLER: Final = "use more keys or fewer users, and write each value only once"
 _COMPARE_LINE: Final = f"compare the server's reply with that assert; {SEE_EXAMPLES}"
 _FIX_LINE: Final = f"debug that line with {TRY}; if the exception is expected, add --tolerate exceptions"
-_JUDGE_THE_REST: Final = f"to judge the limits anyway, add --tolerate {LOST_WORKERS_TOLERANCE}"
+_JUDGE_THE_REST: Final = f"to accept a run with the remaining load, add --tolerate {LOST_WORKERS_TOLERANCE}"
 
 # The groups of kinds in the column `causes`.
 #: Parts of the load that failed.
@@ -311,7 +311,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.UNSERVED_USERS: Kind(
         RECOVERY,
-        "Some users that were served before a fault were not served again by its deadline",
+        "Some users whose requests worked before a fault had not recovered by its deadline",
         effect=UNKNOWN,
         tolerances=("unrecovered",),
         is_always_listed=True,

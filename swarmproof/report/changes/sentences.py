@@ -58,7 +58,8 @@ def _described(row: Row, change: Change, fault: str) -> str:
             return f"was redirected elsewhere in {count(later.redirected)} of {some(later.count, 'request')} {when}"
         case Measure.MEDIAN:
             factor = number_text(change.size)
-            what = f"had intervals {factor} times as long" if is_interval else f"was {factor} times slower"
+            was = "were" if row.kind is Kind.COMBINED else "was"
+            what = f"had intervals {factor} times as long" if is_interval else f"{was} {factor} times slower"
             return f"{what} {when} (p50 {time_text(later.p50_us)}, against {time_text(before.p50_us)} before)"
         case Measure.WAITS:
             what = "had gaps of" if is_interval else "took"
@@ -73,7 +74,8 @@ def _failures(row: Row, fault: str) -> str:
     phases = {phase: figures for phase, figures in row.phases.items() if phase != BEFORE and figures.errors}
     (phase, first), *others = phases.items()
     verb = "did not succeed" if any(figures.unknown for figures in phases.values()) else "failed"
-    text = f"{verb} in {share_text(first.error_ratio)} of its requests that ended {phase} {fault}"
+    whose = "their" if row.kind is Kind.COMBINED else "its"
+    text = f"{verb} in {share_text(first.error_ratio)} of {whose} requests that ended {phase} {fault}"
     text += "".join(f", and in {share_text(figures.error_ratio)} afterwards" for _, figures in others)
     before = row.phases[BEFORE]
     return f"{text} ({share_text(before.error_ratio)} before)" if before.errors else text

@@ -199,13 +199,13 @@ function drawTimes(series, domain, heightPx) {
 
 // Each count is drawn until the next, so that no interruption appears before its cause.
 function drawUsers({t, served, unserved}, domain) {
-  const states = [[served, "served", "--blue", 0.25], [unserved, "not served", "--invalid", 0.7]]
+  const states = [[served, "working", "--blue", 0.25], [unserved, "failing or waiting", "--invalid", 0.7]]
     .filter(([users], i) => i === 0 || users.some(Boolean));
   const x = [...t, Math.min(t.at(-1) + step, range[1])], most = Math.max(1, ...served.map((users, i) => users + unserved[i]));
   const traces = states.map(([users, name, colour, alpha]) => ({x, y: [...users, users.at(-1)], name, yaxis: "y4",
     mode: "lines", stackgroup: "users", line: {width: 0, shape: "hv"}, fillcolor: tint(colour, alpha), hoverinfo: "skip"}));
   traces.push(tooltips({t: t.map(at => at + step / 2)}, "y4", most,
-    i => `${number(served[i])} of ${number(served[i] + unserved[i])} users served`));
+    i => `${number(served[i])} of ${number(served[i] + unserved[i])} users working`));
   return {traces, annotations: [title("Users", states.map(([, name, colour]) => ["■", name, colour]), domain[1])],
     yaxis: {domain, range: [0, 1.08 * most], tickvals: [0, most], fixedrange: true, automargin: false}};
 }

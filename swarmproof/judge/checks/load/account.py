@@ -335,7 +335,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     ]
     parts += map(str, user_deviations({user_class.name: user_class.recorded for user_class in classes}, load))
     if restarted := sum(count for _, count in load.restarted_users):
-        parts.append(f"{plural(restarted, 'user')} of silent workers started again")
+        parts.append(f"{plural(restarted, 'user')} of unreachable workers started again elsewhere")
     if surplus := surplus_arrivals(load):
         parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
     if silent := [row.name for row in active if row.silent_tasks and not (row.works_in_tasks or row.is_holding)]:

@@ -198,7 +198,7 @@ def _never_ran(classes: Sequence[ClassLoad]) -> Iterator[str]:
 
 def _restarted(case: Case) -> Iterator[str]:
     if users := [plural(count, f"{name} user") for name, count in case.info.load.restarted_users]:
-        yield f"whether users of silent workers had finished before others started them again: {name_some(users)}"
+        yield f"whether users of unreachable workers had finished before others started them again: {name_some(users)}"
 
 
 def _figures(user_class: ClassLoad) -> dict[str, Any]:

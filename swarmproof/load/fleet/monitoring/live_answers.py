@@ -57,7 +57,7 @@ def _faults(live: Live) -> str:
     faults = [fault for fault in live.faults() if fault.took_effect]
     if not faults:
         return "no fault so far"
-    active = ", ".join(f"{fault.kind} {fault.chosen}" for fault in faults if fault.healed_ns is None)
+    active = ", ".join(f"{fault.kind} {fault.victims}" for fault in faults if fault.healed_ns is None)
     return f"{some(len(faults), 'fault')} so far; {f'active: {active}' if active else 'none is active'}"
 
 

@@ -94,7 +94,7 @@ def chart_faults(live: Live) -> dict[str, Any]:
     newest = []
     for fault in faults[-MAX_CHART_FAULTS:]:
         at_ns = fault.effect_ns or fault.requested_ns
-        newest.append({"key": str(at_ns), "what": f"{fault.kind} {fault.chosen}", "age_s": (now_ns - at_ns) / 1e9})
+        newest.append({"key": str(at_ns), "what": f"{fault.kind} {fault.victims}", "age_s": (now_ns - at_ns) / 1e9})
     return {"faults": newest, "earlier": len(faults) - len(newest)}
 
 

@@ -142,7 +142,7 @@ def _fault(live: Live, fault: FaultRecord, outage: dict[str, str]) -> Row:
     return {
         "at": _seconds(live.elapsed_s(fault.effect_ns or fault.requested_ns)),
         "what": fault.kind,
-        "target": fault.chosen or fault.target,
+        "target": fault.victims,
         "seen": observed(fault),
         "detection": _seconds(figures["detection_s"], bounds.get("detection_s", "")),
         "leader": _seconds(figures["new_leader_s"]),
