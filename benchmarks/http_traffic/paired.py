@@ -214,7 +214,6 @@ PAIRS: Final = {
         start_cpu_us,
     ),
     "no-bundle": _saving("no CA bundle: starting a stock HttpUser", _HTTPUSER, _GET, start_cpu_us),
-    "task-loop": _saving("short task loop: a ledger's write with our client", _OURS, _LEDGER, request_cpu_us),
 }
 
 

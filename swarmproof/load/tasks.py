@@ -2,14 +2,11 @@
 
 from swarmproof.load.locust_adapter.task_loop import TaskLoop
 from swarmproof.load.timing.open_load import OpenPace
-from swarmproof.load.timing.pace import Pace
 from swarmproof.records.tracking.script_objects import attribute_of
 
 
 class Tasks(TaskLoop):
     """The root task set of a `ProtocolUser`."""
-
-    pace_class = Pace
 
     def _before_first_task(self) -> None:
         if isinstance(pace := attribute_of(self.user, "pace"), OpenPace):

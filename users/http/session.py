@@ -171,7 +171,6 @@ class FastHttpSession(SessionState):
         intended_ns = pace.intended()
         if log is not None and self.departures is not None:
             self.departures.give_way()  # only now, because other tasks may change the script's arguments
-            pace.departures = self.departures
         if recording.breaker is not None and recording.refuses(name):
             pace.refused()
             refused = self._without_answer(Trip(template, body), RequestFailure(_BREAKER_OPEN))

@@ -29,7 +29,7 @@ from swarmproof.records.tracking.user_life import Lane, UserLife, fail_visit
 UserCallback = Callable[[Any], None]
 
 
-def is_locusts_method(function: patches.Function) -> bool:
+def _is_locusts_method(function: patches.Function) -> bool:
     """Decide by where it was defined: a plugin may be imported first, and functools.wraps copies the names."""
     return bool(getattr(function, "__globals__", {}).get("__name__") == TaskSet.__module__)
 
@@ -38,7 +38,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
     """Count tasks in each user's `UserLife`. `on_stop_user` is called while a task's `StopUser` is handled."""
 
     def counting(original: patches.Function) -> patches.Function:
-        is_plain = is_locusts_method(original)
+        is_plain = _is_locusts_method(original)
         is_root = original is DefaultTaskSet.execute_task
 
         def execute_task(self: Any, task: Any) -> None:
@@ -50,7 +50,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if life is None:
                 original(self, task)
                 return
-            lane = state.lane or lane_of(getcurrent())
+            lane = state.lane or _lane_of(getcurrent())
             if not is_function and is_task_set(task):
                 run_task_set(partial(original, self), self, task, life, lane)
                 return
@@ -68,10 +68,10 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                 if not (is_function and is_plain):
                     original(self, task)
                 elif (result := task(self.user if is_root else self)) is not None:
-                    note_result(life, result)
+                    _note_result(life, result)
             except BaseException as error:
                 runs.end(
-                    end_by(error, self.user, partial(end_of, lane, service, served_ns, tried_ns)), began_ns, weight
+                    _end_by(error, self.user, partial(_end_of, lane, service, served_ns, tried_ns)), began_ns, weight
                 )
                 if isinstance(error, StopUser):
                     on_stop_user(self.user)
@@ -79,7 +79,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                     end_step(self, life, lane, error)
                 raise
             if weight or lane.has_failed or service.served_ns is served_ns:
-                runs.end(end_of(lane, service, served_ns, tried_ns), began_ns, weight)
+                runs.end(_end_of(lane, service, served_ns, tried_ns), began_ns, weight)
             else:
                 runs.untimed -= 1
             if is_step:
@@ -93,7 +93,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
         patches.wrap(owner, "execute_task", counting)
 
 
-def lane_of(greenlet: Any) -> Lane:
+def _lane_of(greenlet: Any) -> Lane:
     state = greenlet_state(greenlet)
     if state.lane is None:
         state.lane = Lane()
@@ -101,8 +101,8 @@ def lane_of(greenlet: Any) -> Lane:
 
 
 @bookkeeping
-def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
-    """Return how an exception has ended a task. `ordinary_end` calls `end_of`."""
+def _end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
+    """Return how an exception has ended a task. `ordinary_end` calls `_end_of`."""
     if is_cut_off(error, user):
         return TaskEnd.CUT_OFF
     end = ordinary_end()
@@ -119,7 +119,7 @@ def end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd])
     return TaskEnd.FAILED
 
 
-def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
+def _end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
     """Return how a task has ended, given the service's two times at its start, and note one that sent nothing.
 
     The times are compared by identity, because a coarse clock can give two requests the same value.
@@ -141,7 +141,7 @@ def end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> T
     return TaskEnd.SENT_NOTHING
 
 
-def note_result(life: UserLife, result: Any) -> None:
+def _note_result(life: UserLife, result: Any) -> None:
     """Notice an `async def` task behind a decorator, which only its result gives away."""
     if isinstance(result, CoroutineType | AsyncGeneratorType):
         recorder.evidence.load.classes[life.class_name].unrunnable.add(task_name(result))

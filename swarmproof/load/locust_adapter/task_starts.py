@@ -53,10 +53,6 @@ def follow_iterations() -> None:
     _wrap_task_loop()
 
 
-def follows_iterations() -> bool:
-    return _follows_iterations
-
-
 def _wrap_task_loop() -> None:
     unwrap(TaskSet, "execute_next_task")
     unwrap(TaskSet, "wait")

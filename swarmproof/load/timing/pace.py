@@ -32,7 +32,7 @@ another one has waited for is unknown, so its request or think time counts from 
 import contextlib
 from collections.abc import Iterator
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import gevent
 from gevent import getcurrent
@@ -44,9 +44,6 @@ from swarmproof.load.locust_adapter.users import think_by_pace
 from swarmproof.load.timing import due_sleep
 from swarmproof.load.timing.own_work import MIN_WORK_NS, work_clock
 from swarmproof.records.recorder import recorder
-
-if TYPE_CHECKING:
-    from swarmproof.load.timing.departures import Departures
 
 # gevent's timers count milliseconds, so even an idle process wakes a sleeper this late. Only a longer delay is counted.
 TIMER_NS: Final = 2_000_000
@@ -71,7 +68,6 @@ class Pace:
         "_pause_end_ns",
         "_resumed_ns",
         "_waited_ns",
-        "departures",
         "has_yielded",
         "ready_ns",
         "returned_ns",
@@ -89,8 +85,6 @@ class Pace:
         self.returned_ns = 0
         #: Whether it has waited for a reply since its last think time, which has let other greenlets run.
         self.has_yielded = False
-        #: Set by a client if the current task runs enough code to gain from `give_way`.
-        self.departures: Departures | None = None
 
     def intended(self) -> int:
         """Return the intended start of the request that is about to be sent."""
@@ -199,14 +193,6 @@ class Pace:
         gevent.sleep(REFUSED_PAUSE_S)
         self.returned(monotonic_ns())
         self.returned_ns = 0
-
-    def give_way(self) -> None:
-        """Let the other users of this round end their tasks before the next begins. The wait is not think time."""
-        departures, self.departures = self.departures, None
-        if departures is not None and self._resumed_ns != _NOT_RUNNING:
-            self._end_work()
-            departures.give_way()
-            self._begin_work()
 
     def release(self) -> None:
         """In an open load, give back an unused arrival, because the task waits for pushes instead of sending."""

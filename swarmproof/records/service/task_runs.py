@@ -52,7 +52,7 @@ class WholeRun:
 
     #: When it was due.
     began_ns: int
-    #: The times of its user's service then; see `task_counts.end_of`.
+    #: The times of its user's service then; see `task_counts._end_of`.
     served_ns: int
     tried_ns: int
     #: The class of the sequence.

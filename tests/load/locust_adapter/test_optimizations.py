@@ -16,7 +16,7 @@ from tests.support.processes import ROOT, ServerProcess
 from tests.support.real_runs import RealRun, count_in
 
 SCRIPT = """
-import os, sys, locust
+import os, locust
 locust.__version__ = os.environ.get("CLAIMED_VERSION", locust.__version__)
 import swarmproof.fleet.extension
 
@@ -26,8 +26,8 @@ class Visitor(swarmproof.EnvelopeUser):
     @locust.task
     def visit(self):
         self.client.echo(b"hello")
-        with open("callers", "a") as callers:
-            print(sys._getframe(1).f_code.co_qualname, file=callers)
+        with open("visits", "a") as visits:
+            print("visit", file=visits)
 """
 
 
@@ -88,7 +88,7 @@ def test_each_wrong_place_of_the_openssl_pointer_is_rejected_without_a_crash(mon
         ("plan.toml", {}, set()),
         ("plan.toml", {SWITCH: "1"}, {SWITCH}),
         ("script.py", {SWITCH: "1"}, {SWITCH}),
-        ("plan.toml", {"CLAIMED_VERSION": "2.999.0"}, {"short task loop", "cached default options"}),
+        ("plan.toml", {"CLAIMED_VERSION": "2.999.0"}, {"cached default options"}),
     ],
     ids=["on", "off-in-plan", "off-in-master", "untested"],
 )
@@ -104,9 +104,8 @@ def test_a_run_is_valid_without_them_and_says_so(tmp_path, monkeypatch, source, 
         run.start(source, f"--host=tcp://127.0.0.1:{server.port}", users=2, rate=None, **how)
         if is_plain:
             run.add_worker(source, env={SWITCH: ""})
-        run.after(100, count_in(tmp_path / "callers"))
+        run.after(100, count_in(tmp_path / "visits"))
         result = run.stop()
     observed = read_contents(result.directory).latency.evidence.observed
     assert (result.returncode, {subject for kind, subject in observed if kind == OPTIMIZATION_UNUSED}) == (0, noted)
     assert any(subject in result.console for subject in noted) == bool(noted)  # the console shows one of each kind
-    assert ("TaskLoop." in (tmp_path / "callers").read_text()) == (not noted)

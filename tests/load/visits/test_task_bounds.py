@@ -176,7 +176,7 @@ def test_a_visit_is_stopped_in_its_think_time(force: bool, wanted: str) -> None:
     assert finish(user) == wanted
 
 
-def test_the_short_task_loop_does_not_bypass_the_gate() -> None:
+def test_the_root_task_set_of_our_users_does_not_bypass_the_gate() -> None:
     def on_start(user: Any) -> None:
         set_task_set(user, Tasks(user))
 
