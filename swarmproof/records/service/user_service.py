@@ -415,7 +415,7 @@ class UserService:
         return self._rhythms.setdefault(route, Rhythm(name, at_ns, self._shared.peers[route]))
 
     def _note_gap(self, route: str, rhythm: Rhythm, at_ns: int) -> None:
-        if max(self._connected_ns, self._disconnected_ns) < rhythm.last_ns < at_ns:
+        if not rhythm.peers.has_repeated and max(self._connected_ns, self._disconnected_ns) < rhythm.last_ns < at_ns:
             rhythm.peers.has_repeated = True
         if rhythm.is_overdue(at_ns):
             self._note_silence(route, rhythm, at_ns)
