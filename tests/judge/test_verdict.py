@@ -219,7 +219,7 @@ def test_a_run_that_ended_too_soon_leaves_liveness_unknown(tmp_path: Path, start
 @pytest.mark.further
 @pytest.mark.parametrize(
     ("load", "word"),
-    [({"dropped": 12}, "dropped"), ({"hub_lag_p99_s": 0.9}, "bottleneck"), ({"lost_workers": ["w1"]}, "lost")],
+    [({"dropped": 12}, "could not start"), ({"hub_lag_p99_s": 0.9}, "bottleneck"), ({"lost_workers": ["w1"]}, "lost")],
 )
 def test_a_generator_in_trouble_makes_the_run_unknown(
     tmp_path: Path, history: list[Operation], load: dict[str, object], word: str
