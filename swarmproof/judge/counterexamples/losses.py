@@ -94,7 +94,8 @@ def _reasons(case: CasePart, numbers: dict[str, int]) -> Iterator[tuple[int, int
     history = case.history
     final = by_key(history.key, np.flatnonzero(history.final & history.is_read))
     # Between two events the answer is the same for all writes of a node.
-    events = sorted([leader.at_ns for leader in case.leaders] + [moment_of(fault) for fault in case.faults])
+    moments = [at_ns for fault in case.faults for at_ns in (fault.requested_ns, moment_of(fault))]
+    events = sorted([leader.at_ns for leader in case.leaders] + moments)
     known: dict[tuple[int, int, str], Loss] = {}
     undisturbed = not any(fault.took_effect for fault in case.faults)
     writes = by_key(history.key, np.flatnonzero(history.is_write & (history.status != STATUS_FAIL)))
@@ -137,7 +138,7 @@ def _loss_of(case: Case, row: int) -> Loss:
     if _short(present) != node:
         led = node in map(_short, before)
         # Followers of some stores pass writes on. One that led, and was cut off or stood still, did not know better.
-        if led and any(fault.kind not in _ENDS_A_PROCESS for fault in _faults_of(case, node, until_ns=call_ns)):
+        if led and _was_isolated(case, node, call_ns):
             return Loss(TAKEN_BACK, node, _short(present))
         return Loss("", node)
     after = next((leader for leader in leaders if leader.at_ns > call_ns and _short(leader) != node), None)
@@ -148,6 +149,16 @@ def _loss_of(case: Case, row: int) -> Loss:
         return Loss(NOT_REPLICATED, node, _short(after), waited_s, at_ns=after.at_ns)
     ends = [moment_of(fault) for fault in _faults_of(case, node, from_ns=call_ns) if fault.kind in _ENDS_A_PROCESS]
     return Loss(NOT_STORED, node, at_ns=ends[0]) if ends else Loss("", node)
+
+
+def _was_isolated(case: Case, node: str, at_ns: int) -> bool:
+    """Whether a fault had cut the node off or held it by then. A kill with `cut_links` does so before its moment."""
+    return any(
+        fault.requested_ns <= at_ns <= moment_of(fault)
+        if fault.times.cut_s
+        else fault.kind not in _ENDS_A_PROCESS and moment_of(fault) <= at_ns
+        for fault in _faults_of(case, node)
+    )
 
 
 def _elected_after_the_load(case: Case, last: Leader) -> Iterator[Leader]:

@@ -197,7 +197,8 @@ def recovery_time_text(contents: Contents) -> str:
     elif faults[1:]:
         text += f" of each of the {len(faults)} faults"
     else:
-        text += f" of {'' if faults[0].ends_nodes else 'the start of '}{fault_title(faults[0])}"
+        is_instant = faults[0].ends_nodes and not faults[0].times.cut_s
+        text += f" of {'' if is_instant else 'the start of '}{fault_title(faults[0])}"
         if time.first_after_s:
             notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
     if time.too_rare:

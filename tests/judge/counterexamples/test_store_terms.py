@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from swarmproof.judge.case import Case
-from swarmproof.judge.counterexamples.losses import EMPTIED, NOT_REPLICATED, NOT_STORED, losses
+from swarmproof.judge.counterexamples.losses import EMPTIED, NOT_REPLICATED, NOT_STORED, TAKEN_BACK, losses
 from swarmproof.judge.counterexamples.store_terms import (
     explain_gone,
     explain_losses,
@@ -107,6 +107,14 @@ def test_what_a_leader_accepted_that_had_been_replaced() -> None:
     assert explained["sentence"].startswith(
         "1 acknowledged INSERT is gone: n1 accepted it when n2 had already been promoted (split brain). `sync"
     )
+
+
+@pytest.mark.parametrize(("figures", "why"), [({"cut_s": 3.0}, TAKEN_BACK), ({}, "")])
+def test_a_leader_that_was_replaced_while_it_was_cut_off_before_its_kill(figures, why):
+    cut = case([*appends(1, 2.5, 4, 4.5), *appends(6, node=2), *finals("1;6;")], (0, "n1"), (3.5, "n2"))
+    (kill,) = cut.faults
+    kill.requested_ns, kill.figures = 2 * S, figures
+    assert [(loss.why, loss.count) for loss in losses(cut)] == [(why, 2), (NOT_REPLICATED, 1)]
 
 
 def test_a_follower_that_passes_writes_on_is_no_second_leader() -> None:

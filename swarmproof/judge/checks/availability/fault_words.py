@@ -27,6 +27,8 @@ def fault_title(fault: FaultRecord) -> str:
     """Such as `the kill of postgres`, or `the link fault on app`."""
     if fault.kind == "command" and 0 < len(fault.how) <= _MAX_COMMAND_CHARS:
         return f"the command {fault.how}"
+    if fault.times.cut_s:
+        return f"the isolation and kill of {fault.victims}"
     return _TITLES.get(fault.kind, f"the {fault.kind} fault on {{}}").replace("{}", fault.victims)
 
 
