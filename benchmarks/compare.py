@@ -68,7 +68,7 @@ def _pair(
 
 
 ROWS = [
-    *_pair("envelope", "envelope", "echo", _ENVELOPE, (2.0, 0.75), engine=False),
+    *_pair("envelope", "envelope", "echo", _ENVELOPE, (2.0, 1.0), engine=False),
     *_pair("envelope", "envelope", "echo", _ENVELOPE, (0.8, 0.25)),
     *_pair("F00D framed", "f00d", "f00d", _F00D, (1.0, 0.4)),
     *_pair("F00D raw", "f00d_raw", "f00d_raw", "ACK, by order", (1.0, 0.4)),
