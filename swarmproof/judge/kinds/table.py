@@ -886,7 +886,7 @@ KINDS: Final[dict[str, Kind]] = {
         "Workers left or were cut off, and the load differed from the requested one by over a tenth",
         effect=UNKNOWN,
         tolerances=(LOST_WORKERS_TOLERANCE,),
-        remedy=f"check the workers' connections to the master; {_JUDGE_THE_REST}",
+        remedy=f"check the network to the workers; {_JUDGE_THE_REST}",
         is_always_listed=True,
     ),
     kinds.UNEVEN_LOAD: Kind(
