@@ -107,7 +107,8 @@ def test_every_load_keeps_its_total(run: Run, way: str) -> None:
     [
         (4, ("--iterations=40",), 40),
         (8, ("--rate=10", "--iterations=50"), 50),
-        (8, ("--rate=10", "-t5s", "--stop-timeout=5"), 50),
+        # Both workers have the moving users for up to three seconds, which is over a tenth of a shorter load.
+        (8, ("--rate=10", "-t15s", "--stop-timeout=5"), 150),
         (1, ("--rate=1", "--iterations=6"), 6),
     ],
     ids=["iterations", "both", "rate", "one-user"],
