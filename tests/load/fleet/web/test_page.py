@@ -319,7 +319,7 @@ def test_the_chart_shows_the_fault_as_a_band_and_the_leaders_as_a_ribbon(story: 
 def test_the_faults_tab_begins_with_the_faults_and_has_the_nodes(story: Story) -> None:
     assert story.faults_tab.index("SIGKILL") < story.faults_tab.index("Nodes")
     assert re.search(r"n\d\traft\tleader\t\d+\trunning", story.faults_tab)
-    killed = re.search(r"\d\ss\tkill\tn\d\t.*SIGKILL.*", story.faults_tab)
+    killed = re.search(r"\d\ss\tkill\traft n\d\t.*SIGKILL.*", story.faults_tab)
     assert killed
     assert len(re.findall(r"\d\.\d\d\ss\b", killed[0])) >= 2  # new leader, first acknowledged write
 
