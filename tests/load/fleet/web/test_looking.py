@@ -171,7 +171,7 @@ def test_the_main_job_is_valid_while_every_tab_and_dialog_is_opened(tmp_path: Pa
         expect(page.get_by_role("link", name="Report")).to_be_visible(timeout=WITHIN_S * 1000)
         keep(page, "looking-verdict")
         page.goto(f"{address}/?tab=charts")
-        expect(page.locator(".chart-faults")).to_contain_text(f"kill {read_faults(run)[0].chosen} at ")
+        expect(page.locator(".chart-faults")).to_contain_text(f"kill {read_faults(run)[0].victims} at ")
         assert browser.complaints == []
         page.close()
         verdict = run.read_json(VERDICT_JSON)
