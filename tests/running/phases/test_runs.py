@@ -94,7 +94,7 @@ def test_a_run_time_keeps_its_meaning(tmp_path):
 @pytest.mark.extended
 def test_ctrl_c_is_an_early_end(tmp_path):
     with closing(Command("run", write_plan(tmp_path, "safe"), "--fault", KILL, directory=tmp_path)) as command:
-        command.read_until(f"{DEADLINE} until")
+        command.read_until("must recover by")
         command.signal(signal.SIGINT)
         command.read_until("report ")
         command.wait(60)
