@@ -36,9 +36,16 @@ def stray_shares(requests: Requests, impacts: Sequence[Impact]) -> dict[str, flo
     shares: dict[str, float] = defaultdict(float)
     for row in interruptible(requests.interruptions):
         is_single = row.kind is InterruptionKind.FAILURE and row.failures == row.users
-        if is_single and not first <= row.noticed_s <= calm_s:
+        # A user that hangs on all routes may time out only once on some, which is no sign of ordinary failures.
+        is_after = row.noticed_s > calm_s and not _continues_an_outage(row, calm_s)
+        if is_single and (row.noticed_s < first or is_after):
             shares[route_of(row.name)] += row.failures / max(total, 1)
     return shares
+
+
+def _continues_an_outage(row: Interruption, calm_s: float) -> bool:
+    """Whether its users have not been served since an interruption before the last deadline, `calm_s`."""
+    return row.previous_s is not None and (row.served_s or 0) < row.previous_s <= calm_s
 
 
 def waits_again(row: Interruption, impact: Impact) -> bool:
@@ -69,11 +76,9 @@ class Background:
         self._before = [row for row in rows if requests.warm_s <= row.noticed_s < self._first.begin_s]
         # A short baseline misses what is rare. Interruptions that come and go after the last deadline show it too.
         ended = (row for row in rows if row.first_s > self._calm_s and row.ending is InterruptionEnd.SERVED)
-        self._after = [row for row in ended if not (self._continues_an_outage(row) or waits_again(row, impacts[-1]))]
-
-    def _continues_an_outage(self, row: Interruption) -> bool:
-        """Whether its users have not been served since an interruption before the deadline."""
-        return row.previous_s is not None and (row.served_s or 0) < row.previous_s <= self._calm_s
+        self._after = [
+            row for row in ended if not (_continues_an_outage(row, self._calm_s) or waits_again(row, impacts[-1]))
+        ]
 
     @property
     def is_clean(self) -> bool:
