@@ -191,6 +191,8 @@ def test_a_user_did_not_fail_between_two_faults_if_no_request_did(case, expected
 @cases(
     {
         "a single failure": (ORDINARY, "untried"),
+        "a single failure after the deadline": (served(failures(30, served_s=29, previous_s=15)), "untried"),
+        "a timeout of a user that still hangs": (failures(30, previous_s=15, is_primary=False), "unserved"),
         "a series": (served(failures(3, 5, 3)), "unserved"),
         "a redirect": (served(redirects(5)), "unserved"),
     }
