@@ -351,6 +351,10 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
                     _record(self, CANCELLED)
                 elif isinstance(error, StopUser) and _has_failed(self):
                     _record(self, FAILED)
+                elif isinstance(error, Timeout) and _has_failed(self):
+                    # FastHttpUser makes the script's timeout the response's error, which the block has raised again.
+                    _record(self, FAILED)
+                    note_loss(getcurrent(), time.monotonic_ns())
                 else:
                     exception_state(error).unreported_responses += (self,)
                     control_counts.withheld += 1
