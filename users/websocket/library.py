@@ -149,7 +149,8 @@ class RecordedWebSocket(websocket.WebSocket):
         self._pushes += 1
         recorder.evidence.unasked[self._recording.operation(name)][at_ns // NS_PER_S] += 1
         if Rehearsal.journal:
-            Rehearsal.journal.note_taken_push(is_reported_next=True)
+            Rehearsal.journal.note_taken_push()
+            Rehearsal.journal.expect_push()
 
     @bookkeeping
     def _note_open_wait(self, begun_ns: int) -> None:

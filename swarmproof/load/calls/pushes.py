@@ -294,6 +294,8 @@ class Inbox:
         if connector.is_reader:
             return
         recording.control.sent += 1
+        if Rehearsal.journal:
+            Rehearsal.journal.expect_push()
         # Heartbeats must not hide a gap between ticks. The first push of a row has no such gap.
         operation = recording.operation(name)
         previous_ns, self._previous_by_row[operation] = self._previous_by_row.get(operation, previous_ns), now_ns

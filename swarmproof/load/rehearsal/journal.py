@@ -341,10 +341,13 @@ class Journal:
         self.has_activity |= not is_observing()
         self._credit_spawner()
 
-    def note_taken_push(self, *, is_reported_next: bool = False) -> None:
-        """The script has taken a push. A client that reads in the script's greenlet reports it only now."""
+    def expect_push(self) -> None:
+        """The next event is that of a push, although it may be fired in the script's greenlet."""
+        self._is_push_next = True
+
+    def note_taken_push(self) -> None:
+        """The script has taken a push."""
         self.current.taken.add(time.monotonic_ns())
-        self._is_push_next = is_reported_next
 
     def _diversion(self, method: str, url: object, response: Any) -> str:
         """Return the unrelated page to which a user's request has led, unless that was the result of a login."""

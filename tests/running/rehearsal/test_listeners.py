@@ -155,6 +155,45 @@ def test_an_endless_listener_passes_while_it_gets_what_it_waits_for(tmp_path, pa
     assert not re.search(r"websocket message .* ms", done.console), "a push has no response time"
 
 
+GREETED = r"""
+import gevent, locust, swarmproof
+from gevent.server import StreamServer
+from websockets.server import ServerProtocol
+
+def greet(sock, _):
+    protocol = ServerProtocol()
+    protocol.receive_data(sock.recv(65536))
+    protocol.send_response(protocol.accept(protocol.events_received()[0]))
+    protocol.send_text(b"hello")
+    sock.sendall(b"".join(protocol.data_to_send()))
+    sock.recv(1)
+
+server = StreamServer(("127.0.0.1", 0), greet)
+server.start()
+
+class Greeted(swarmproof.WebSocketMessagesUser):
+    host = f"ws://127.0.0.1:{server.server_port}"
+
+    def encode(self, request_id, message):
+        return message
+
+    def reply_to(self, received):
+        return None
+
+    @locust.task
+    def greeting(self):
+        assert next(self.client.pushes()) == "hello"
+"""
+
+
+@pytest.mark.extended
+def test_a_greeting_that_arrives_with_the_handshake_is_a_push(tmp_path):
+    (tmp_path / "greeted.py").write_text(GREETED)
+    done = real_run(tmp_path, "greeted.py", command="try")
+    assert done.returncode == 0, done.console
+    assert re.search(r"websocket message +ok *$", done.console, re.MULTILINE), done.console
+
+
 @pytest.mark.extended
 @pytest.mark.parametrize("name", ["Library", "Messages"])
 def test_a_run_counts_pushes_as_no_replies(tmp_path, name):
