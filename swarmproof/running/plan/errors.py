@@ -68,7 +68,7 @@ def _what(
         model = next((models[part] for part in reversed(mistake["loc"][:-1]) if part in models), models[""])
         model = models.get(".".join(map(str, mistake["loc"][:-1])), model)  # a table may be named like a kind
         allowed = sorted(field.alias or name for name, field in model.model_fields.items())
-        guess = difflib.get_close_matches(str(place[-1]), allowed, n=1)
+        guess = difflib.get_close_matches(str(place[-1]), allowed, n=1, cutoff=0.7)
         hint = f"did you mean {guess[0]!r}? " if guess else ""
         return f"{table} has no key {str(place[-1])!r}; {hint}the keys are: {', '.join(allowed)}"
     if kind == "missing":
