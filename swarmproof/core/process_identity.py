@@ -1,5 +1,6 @@
 """Recognizes a process later, even if its pid has been reused: by the pid and the start time."""
 
+import errno
 import hashlib
 import os
 from pathlib import Path
@@ -7,6 +8,8 @@ from typing import Final
 
 #: Where the start time stands in /proc/<pid>/stat, counted after the name in brackets (proc(5): field 22).
 _START_FIELD: Final = 19
+#: These errors are about the process that asks, and say nothing of the other one.
+_SHORTAGES: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
 
 
 def this_process() -> str:
@@ -16,16 +19,23 @@ def this_process() -> str:
 
 
 def is_here(process: str) -> bool:
-    """Whether that process is one of this machine (and of this container) and runs."""
+    """Whether that process is one of this machine (and of this container) and runs. True if that cannot be read now."""
     pid, _, began = process.partition(" ")
-    return pid.isdecimal() and bool(began) and _began(int(pid)) == began
+    try:
+        return pid.isdecimal() and bool(began) and _read_began(int(pid)) == began
+    except OSError as error:
+        return error.errno in _SHORTAGES
 
 
 def _began(pid: int) -> str:
     try:
-        fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
+        return _read_began(pid)
     except OSError:
         return ""
+
+
+def _read_began(pid: int) -> str:
+    fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
     # A zombie has ended; its parent has only not looked yet.
     return fields[_START_FIELD] if len(fields) > _START_FIELD and fields[0] not in "ZX" else ""
 

@@ -90,6 +90,8 @@ def error_text(name: str) -> str:
     number = getattr(errno, name, None)
     if not isinstance(number, int):
         return "its worker's last records did not arrive" if name == NOT_RECEIVED else name
+    if name == "EMFILE":
+        return "it ran out of open files (ulimit -n)"
     return f"the disk was full ({os.strerror(number)})" if name in ("ENOSPC", "EDQUOT") else os.strerror(number)
 
 

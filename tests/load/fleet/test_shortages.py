@@ -62,20 +62,38 @@ HELD = []
 
 
 @pytest.mark.further
-def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path) -> None:
+@pytest.mark.extended_except("0")
+@pytest.mark.parametrize("workers", [0, 1])
+def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path, workers: int) -> None:
     (tmp_path / "shop.py").write_text(HOARDING)
     (port,) = free_ports(1)
     with RealRun(tmp_path) as run:
         server = run.python("-m", "http.server", "--bind", "127.0.0.1", str(port))
         wait_until(lambda: accepts("127.0.0.1", port), "the server")
-        run.start("shop.py", "-H", f"http://127.0.0.1:{port}", "--tolerate", "lag", rate=None)
+        run.start("shop.py", "-H", f"http://127.0.0.1:{port}", "--tolerate", "lag", workers=workers, rate=None)
         result = run.finish()
         served = server.log().count("GET / ")
     assert result.returncode == 2
     assert 19 <= served < 30
-    assert run.requests() == 60
+    assert result.fields.total.count == 60
     assert not result.fields.unplanned_outages
     assert result.check("generator")["evidence"]["refused_by_this_machine"]["open files (ulimit -n)"] >= 60 - served
+
+
+WITHOUT_FILES = """
+import resource
+from swarmproof.core.process_identity import is_here, this_process
+from swarmproof.records.examples.exchange import decoded
+
+process = this_process()
+resource.setrlimit(resource.RLIMIT_NOFILE, (3, 3))
+print(is_here(process), decoded(b"reply", 10), decoded(b"reply", 10, "cp1252"))
+"""
+
+
+def test_a_process_without_files_sees_no_death_and_decodes_replies() -> None:
+    output = subprocess.check_output([sys.executable, "-c", WITHOUT_FILES], text=True, timeout=60)
+    assert output.split() == ["True", "reply", "reply"]
 
 
 CONNECTING = """
