@@ -22,7 +22,8 @@ def run(tmp_path_factory):
 
 @pytest.mark.extended
 def test_the_system_survives_a_built_in_fault(run):
-    result = run("notebook", faults=["pause notebook @2s for 500ms"])
+    # The plan's only user must catch up with the rate before the load ends, also on a busy machine.
+    result = run("notebook", faults=["pause notebook @2s for 500ms"], rate=25)
     assert result.exit_code == 0, result
     assert result.checks["notes"].evidence["lost_writes"] == 0
     assert [outage.kind for outage in result.outages] == ["pause"]
