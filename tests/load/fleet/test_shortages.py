@@ -76,6 +76,7 @@ def test_a_lack_of_files_is_no_outage_and_does_not_end_the_load(tmp_path: Path, 
     assert result.returncode == 2
     assert 19 <= served < 30
     assert result.fields.total.count == 60
+    assert workers or run.requests() == 60  # the last progress line can precede a worker's last report
     assert not result.fields.unplanned_outages
     assert result.check("generator")["evidence"]["refused_by_this_machine"]["open files (ulimit -n)"] >= 60 - served
 

@@ -94,7 +94,7 @@ def test_every_declared_field_is_checked_or_named(tmp_path, capsys, runs) -> Non
         new_api(app, tmp_path)
         if runs:
             done = run_briefly(tmp_path, until=has_served(app))
-            assert (done.returncode, "PUT /books/{id}" in done.stdout) == (0, True), done.stdout
+            assert (done.returncode, "no check covered the request PUT" in done.stdout) == (0, True), done.stdout
     books, said = declared(tmp_path)["books"], capsys.readouterr().out
     assert set(re.findall(r"'(\w+)'", books["fields"])) == app.members.keys() - {"email", "isbn"}
     for name in ("email", "isbn"):
