@@ -48,6 +48,7 @@ from swarmproof.records.run.faults import FaultPeriod, FaultRecord, read_faults
 from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 from swarmproof.records.run.observations import Observation, read_observations
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.traffic import TRAFFIC_JSON, Traffic, read_traffic
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory, RunDirectoryError
@@ -275,6 +276,11 @@ class Case:
         if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
         return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults_and_spikes, history)
+
+    @cached_property
+    def reach(self) -> FaultReach:
+        """Which faults can reach a user class, a request name or a service."""
+        return FaultReach(self.info, self.latency or LatencyStore())
 
     @cached_property
     def faults_and_spikes(self) -> list[FaultRecord]:

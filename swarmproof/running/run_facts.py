@@ -110,6 +110,7 @@ def _describe_targets(plan: Plan, targets: Sequence[Target]) -> list[TargetInfo]
             start_s=start_time_s(target),
             protocol=SYSTEMS[target.kind].protocol if target.kind in SYSTEMS else "",
             cluster=isinstance(target, ClusterTarget),
+            is_standalone=target.kind in SYSTEMS and SYSTEMS[target.kind].is_standalone,
             packet_network=target.packet_network is not None,
             depends_on=list(graph.dependencies.get(target.name, ())),
             in_load_env=target.name in in_load_env,

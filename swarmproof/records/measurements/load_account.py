@@ -112,6 +112,10 @@ class ClassAccount:
     #: The request names that users sent before their first task.
     start_requests: set[str] = field(default_factory=set)
     connections: ConnectionAccount = field(default_factory=ConnectionAccount)
+    #: The `host:port` of each server in its host. Empty if its client may not use that, and up to release 0.6.0.
+    addresses: set[str] = field(default_factory=set)
+    #: In a run with a plan, the ports to which its users' Python code connected or sent.
+    ports: set[int] = field(default_factory=set)
     #: As `requests`, by the address that they were sent to. Only for a host that lists several.
     nodes: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(OUTCOMES)))
     #: By address, the monotonic second of its last success, and of its last failure.
@@ -179,6 +183,8 @@ class ClassAccount:
             "raised_calls": self.raised_calls,
             "start_requests": sorted(self.start_requests),
             "connections": self.connections.to_plain(),
+            "addresses": sorted(self.addresses),
+            "ports": sorted(self.ports),
             "has_service": self.has_service,
             "unserved": dict(self.unserved),
             "task_ends": dict(self.task_ends),
@@ -232,6 +238,8 @@ class ClassAccount:
                 seconds[str(address)] = max(seconds[str(address)], int(second) + shift_s)
         self.raised_calls += int(plain.get("raised_calls", 0))
         self.start_requests.update(map(str, plain.get("start_requests", ())))
+        self.addresses.update(map(str, plain.get("addresses", ())))
+        self.ports.update(map(int, plain.get("ports", ())))
         self.connections.add(plain.get("connections", {}), shift_s)
         self.active_users += int(plain.get("active_users", 0))
         for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):

@@ -59,7 +59,9 @@ class PlannedTarget(JsonRecord):
     name: str | None = NULL
     kind: str = ""
     ready: Any = NULL
+    port: Any = NULL
     ports: Any = NULL
+    attach: Any = NULL
 
 
 class PlannedLoad(JsonRecord):
@@ -120,6 +122,8 @@ class TargetInfo(JsonRecord):
     #: The first word of its clients' request names; "" if unknown, and None in runs that did not record it.
     protocol: str | None = None
     cluster: bool = False
+    #: See `System.is_standalone`. Releases up to 0.6.0 did not record it.
+    is_standalone: bool = False
     #: Whether it ran in network namespaces.
     packet_network: bool = False
     depends_on: Sequence[str] = ()

@@ -5,6 +5,7 @@ An address is `host:port` with a numeric host, or `unix:PATH`. Times are the sup
 
 import ipaddress
 import json
+import re
 from dataclasses import asdict, dataclass, field
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
@@ -91,6 +92,15 @@ def address_of(host: str, port: int) -> str:
 def host_and_port(address: str) -> tuple[str, str]:
     host, _, port = address.rpartition(":")
     return host.strip("[]"), port
+
+
+def addresses_in_host(host: str) -> set[str]:
+    """Return each `host:port` of a text such as `kv://user:secret@n1:9001,n2:9002/path`. One may lack its port."""
+    listed = re.split("[/?#]", host.partition("://")[2] or host, maxsplit=1)[0]
+    if host.count("@") > listed.count("@"):  # a password may contain the characters that end the list
+        return set()
+    pairs = ((address, *host_and_port(address)) for address in listed.rpartition("@")[2].split(",") if address)
+    return {address_of(name, int(port)) if port.isdecimal() else address for address, name, port in pairs}
 
 
 def is_loopback_host(host: str) -> bool:

@@ -114,6 +114,8 @@ class System:
     faults: str = ""
     #: Whether its target sets a connection limit from the number of users.
     limits_connections: bool = False
+    #: Whether it calls no other server. A fault on such a system explains no trouble at another one.
+    is_standalone: bool = False
 
 
 def _checked(kind: str, system: object) -> object:

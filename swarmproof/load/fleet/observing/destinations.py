@@ -8,11 +8,14 @@ import socket
 from collections import Counter
 from typing import Any, Final
 
+from gevent import getcurrent
+
 from swarmproof.load.fleet.observing.observers import is_observing
 from swarmproof.load.locust_adapter.runtime.audit import add_audit_listener
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, Evidence
 from swarmproof.records.run.traffic import UNIX, address_of
 from swarmproof.records.run_directory import CONTROL_SOCKET
+from swarmproof.records.tracking.user_life import life_of
 
 _EVENTS: Final = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
 #: Distinct addresses between two calls of `report`.
@@ -25,6 +28,7 @@ class Destinations:
     def __init__(self) -> None:
         self._is_installed = self._is_counting = False
         self._pending: Counter[Any] = Counter()
+        self._ports_of_classes: set[tuple[str, int]] = set()
         #: How many of them are connections of the load. A datagram, such as a metric, is no attempt to reach a server.
         self._connects = self._datagram_connects = 0
 
@@ -40,6 +44,9 @@ class Destinations:
     def report(self, evidence: Evidence) -> None:
         """Add the destinations counted since the last call to `evidence`, except the supervisor's socket."""
         pending, self._pending = self._pending, Counter()
+        ports, self._ports_of_classes = self._ports_of_classes, set()
+        for class_name, port in list(ports):
+            evidence.load.classes[class_name].ports.add(port)
         connects, self._connects = self._connects, 0
         evidence.count_activity(DATAGRAM_CONNECTS, self._datagram_connects)
         self._datagram_connects = 0
@@ -57,6 +64,8 @@ class Destinations:
             if isinstance(address, tuple) and sender.family in (socket.AF_INET, socket.AF_INET6):
                 host = address[0]
                 self._pending[bytes(host) if isinstance(host, bytearray) else host, address[1]] += 1
+                if life := life_of(getcurrent()):
+                    self._ports_of_classes.add((life.class_name, int(address[1])))
             elif isinstance(address, str | bytes):
                 self._pending[address] += 1
 

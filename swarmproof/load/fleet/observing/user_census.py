@@ -42,6 +42,7 @@ from swarmproof.records.measurements.load_account import (
     UserEnd,
 )
 from swarmproof.records.recorder import recorder
+from swarmproof.records.run.traffic import addresses_in_host
 from swarmproof.records.service.class_service import ProcessService
 from swarmproof.records.service.interruptions import InterruptionEnd
 from swarmproof.records.service.task_runs import TaskKey, TaskRuns
@@ -151,7 +152,9 @@ class UserCensus:
         state.life, state.lane = life, None  # another user's task may have started it
         user.greenlet.rawlink(partial(self._on_user_end, user, life))
         wrap_on_stop(user, partial(_note_end_and_stop, user))
-        recorder.evidence.load.classes[class_name].started += 1
+        account = recorder.evidence.load.classes[class_name]
+        account.started += 1
+        account.addresses |= addresses_in_host(_known_host(type(user), self._environment))
         if is_added_by_spike(user):
             self._count_users(_this_second())
             self._added[class_name] += 1
@@ -268,6 +271,15 @@ def note_end(user: Any) -> None:
         life.idle = idleness_of(life, life.end.line, is_asleep=_is_asleep(user))
         if life.tasks and isinstance(error, StopIteration):
             recorder.evidence.load.classes[life.class_name].without_row += 1
+
+
+def _known_host(user_class: type, environment: Environment) -> str:
+    """Return the host that a class was pointed at; "" for another's client, which need not use --host."""
+    if resolve := attribute_of(user_class, "resolved_host_text"):
+        host = resolve(environment)
+    else:
+        host = getattr(environment.parsed_options, str(attribute_of(user_class, "host_option")), "")
+    return host if isinstance(host, str) else ""
 
 
 def _note_end_and_stop(user: Any, on_stop: Any, *arguments: Any, **named: Any) -> Any:
