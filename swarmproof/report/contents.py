@@ -45,6 +45,7 @@ from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.changes.table import ChangeTable, change_table
+from swarmproof.report.elections.measuring import Election, measure_elections
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
@@ -96,6 +97,7 @@ class Contents:
     hops: HopRecord | None = field(default=None, init=False)
     _changes: ChangeTable | None = field(default=None, init=False)
     _breakdown: Breakdown | None = field(default=None, init=False)
+    _elections: list[Election] | None = field(default=None, init=False)
 
     def use_verdict(self, verdict: Verdict) -> None:
         """Show this verdict in place of the stored one."""
@@ -132,6 +134,16 @@ class Contents:
         if self._breakdown is None:
             self._breakdown = breakdown_of(self.with_warm_up or self.latency, self.info.load)
         return self._breakdown
+
+    @property
+    def elections(self) -> list[Election]:
+        """The requests during the election after each kill of a leader. It is kept, because it reads the history."""
+        if self._elections is None:
+            latency = self.with_warm_up or self.latency
+            self._elections = measure_elections(
+                self.run, self.info, latency, self.faults, self.leaders, damaged=self.damage
+            )
+        return self._elections
 
     @property
     def raised_calls(self) -> int:

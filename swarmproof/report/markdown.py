@@ -16,6 +16,8 @@ from swarmproof.report.comparison.comparing import HONESTY, Comparison
 from swarmproof.report.comparison.gate import FAILED, UNKNOWN, Outcome
 from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
+from swarmproof.report.elections.measuring import Election
+from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_table, worst
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.console import detail_lines
@@ -43,6 +45,7 @@ def run_markdown(contents: Contents) -> str:
         table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
         _left_out(len(names)),
         *_breakdown(contents.breakdown),
+        *_elections(contents.elections),
         table(*metric_table(metrics, only_supported=True)),
         left_out(contents.latency.metrics, metrics),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
@@ -81,6 +84,16 @@ def _breakdown(breakdown: Breakdown) -> list[str]:
         table(*stage_table(breakdown.stages[:MAX_STAGES])),
         and_more(len(breakdown.stages) - MAX_STAGES, after=f" stages{in_report}"),
     ]
+
+
+def _elections(elections: Sequence[Election]) -> list[str]:
+    parts = []
+    for title, periods, columns, rows, notes in map(election_table, worst(elections, BRIEF_ELECTIONS)):
+        half = len(columns)
+        pairs = [[name, *map("{} → {}".format, cells[:half], cells[half:])] for name, *cells in rows]
+        parts += [f"#### {' → '.join(periods).capitalize()}", fenced([title, *notes])]
+        parts.append(table(["operation", *columns], pairs))
+    return [*parts, and_more(len(elections) - BRIEF_ELECTIONS, after=" kills of a leader in the HTML report")]
 
 
 def _races(races: Sequence[Race]) -> list[str]:

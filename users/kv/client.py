@@ -273,7 +273,14 @@ class KvClient(BaseClient):
         identity = 0
         if history is not None:
             identity = history.invoke(
-                self._number, op, request.key, request.value, request.expect, stale=request.stale, final=final
+                self._number,
+                op,
+                request.key,
+                request.value,
+                request.expect,
+                stale=request.stale,
+                final=final,
+                due_ns=intended_ns,
             )
         attempts = Attempts(anywhere)
         attempts.read_as = (self.recording, name) if op == GET else None

@@ -8,6 +8,8 @@ history, with the status ``info`` (outcome unknown). On disk each process has on
     [0, id, client, op, key, value, expect, flags, node, call_ns]
     [1, id, status, return_ns, out, ok, version, node, attempts, error]
 
+`flags` also says how long before `call_ns` the operation was due, in bits that earlier releases ignore.
+
 The export format is JSON lines (shared with other tools): see jsonl.py.
 """
 
@@ -17,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.core.units import NS_PER_US
 from swarmproof.records.clocks import read_clocks
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.salvage import files_in, salvaging
@@ -30,6 +33,9 @@ COMPLETE = 1
 
 FLAG_STALE = 1
 FLAG_FINAL = 2
+#: The bits from `LATENESS_SHIFT` up are the microseconds from when the operation was due to its call.
+FLAG_DUE = 4
+LATENESS_SHIFT = 8
 
 OK = "ok"
 FAIL = "fail"
@@ -111,6 +117,7 @@ class OperationLog(RecordLog):
         stale: bool = False,
         final: bool = False,
         call_ns: int | None = None,
+        due_ns: int | None = None,
     ) -> int:
         """Record that an operation is about to be sent; it is in the file when this returns. Gives its id."""
         identity = self._next_id
@@ -118,6 +125,8 @@ class OperationLog(RecordLog):
         flags = (FLAG_STALE if stale else 0) | (FLAG_FINAL if final else 0)
         if call_ns is None:
             call_ns = time.monotonic_ns()
+        if due_ns is not None:
+            flags |= FLAG_DUE | max(call_ns - due_ns, 0) // NS_PER_US << LATENESS_SHIFT
         self._buffer += self._packer.pack([INVOKE, identity, client, op, key, value, expect, flags, node, call_ns])
         self.flush()
         return identity

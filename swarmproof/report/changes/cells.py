@@ -1,10 +1,11 @@
 """The table of changes as text, for the page and for Markdown."""
 
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
-from swarmproof.report.changes.detection import Change, Measure
+from swarmproof.report.changes.detection import NOTICEABLE_US, Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row
 from swarmproof.report.comparison.variation import least_samples
@@ -69,7 +70,33 @@ def grid_of(table: ChangeTable) -> Grid:
         groups.append(_Group("p99", lambda figures: time_text(figures.p99_us)))
     if any(figures.max_us for figures in every):
         groups.append(_Group("max", lambda figures: time_text(figures.max_us), Measure.WAITS))
-    return Grid([group.title for group in groups], list(table.phases_s), [_line(row, groups) for row in table.rows])
+    lines = [_line(row, groups) for row in _without_repeating_tasks(table.rows)]
+    return Grid([group.title for group in groups], list(table.phases_s), lines)
+
+
+def _without_repeating_tasks(rows: Sequence[Row]) -> list[Row]:
+    """Leave out each task whose row says what that of one request says. No record tells which requests a task sent."""
+
+    def counts(row: Row) -> tuple[tuple[int, int], ...]:
+        return tuple((figures.count, figures.errors) for figures in row.phases.values())
+
+    requests = defaultdict(list)
+    for row in rows:
+        if row.kind is Kind.REQUEST:
+            requests[counts(row)].append(row)
+
+    def repeats(task: Row) -> bool:
+        alike = requests.get(counts(task), [])
+        return len(alike) == 1 and not _is_worse(task, alike[0])
+
+    return [row for row in rows if not (row.kind is Kind.TASK and repeats(row))]
+
+
+def _is_worse(task: Row, request: Row) -> bool:
+    pairs = zip(task.phases.values(), request.phases.values(), strict=True)
+    extra_us = ((whole.p50_us or whole.max_us or 0) - (part.p50_us or part.max_us or 0) for whole, part in pairs)
+    has_own_change = bool(task.major(*Measure)) and not request.major(*Measure)
+    return has_own_change or max(extra_us) >= NOTICEABLE_US
 
 
 def _line(row: Row, groups: list[_Group]) -> Line:

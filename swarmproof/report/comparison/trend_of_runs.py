@@ -8,6 +8,7 @@ from typing import Any, Final
 from swarmproof.report.changes.table import ChangeTable
 from swarmproof.report.comparison.comparing import plan_name, recovery_of
 from swarmproof.report.contents import Contents, start_time
+from swarmproof.report.elections.measuring import Election
 from swarmproof.report.numbers import local_time, rate
 
 #: Fewer earlier runs than this have no range that a newer one could fall out of.
@@ -40,6 +41,7 @@ class RunRow:
     headline: str = ""
     colour: str = "none"
     changes: ChangeTable | None = None
+    elections: list[Election] | None = None
 
     @property
     def when(self) -> str:
@@ -69,7 +71,10 @@ _FIGURES: Final[Sequence[tuple[str, str, Callable[[float], str]]]] = (
 
 def trend_of(runs: Sequence[Contents], *, with_changes: bool = False) -> Trend:
     """Runs without a start time stand first, in the order in which they were named."""
-    rows = [replace(row_of(contents), changes=contents.changes if with_changes else None) for contents in runs]
+    rows = [
+        replace(row_of(one), changes=one.changes, elections=one.elections) if with_changes else row_of(one)
+        for one in runs
+    ]
     rows.sort(key=lambda row: row.start_time or 0.0)
     return Trend(rows, sentences_of(rows))
 

@@ -16,6 +16,7 @@ from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.whole_run import whole_run_grid
 from swarmproof.report.contents import Contents, read_contents, start_time
+from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_table, worst
 from swarmproof.report.numbers import count, local_time, some
 from swarmproof.report.pages.health_section import breaker_section, generator_section, targets_section
 from swarmproof.report.pages.hop_map import hop_section
@@ -98,6 +99,7 @@ def _without_plotly(contents: Contents) -> str:
     data["users"] = user_series(contents, zero_of(contents))
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all(), only_supported=True)
     remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
+    unfolded = {election.fault for election in worst(contents.elections, BRIEF_ELECTIONS)}
     return render(
         "run.html",
         contents=contents,
@@ -117,6 +119,7 @@ def _without_plotly(contents: Contents) -> str:
         counterexample=_counterexample(contents),
         ledgers=ledger_section(verdict),
         faults_section=faults_section(contents),
+        elections=[(election_table(election), election.fault in unfolded) for election in contents.elections],
         services_section=services_section(contents),
         hop_section=hops.html,
         account=account_tables(contents),

@@ -12,6 +12,7 @@ from swarmproof.core.portable import system
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
 from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.elections.tables import election_lines
 from swarmproof.report.numbers import some
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.closing import summary_lines
@@ -76,7 +77,9 @@ def report_lines(contents: Contents, *, with_races: bool = True, with_metrics: b
         requests.append(f"not in the table: the requests of test_start and test_stop ({name_some(names, 2)})")
     lines: list[Line] = []
     metrics = metric_lines(contents.latency.metrics) if with_metrics else []
-    for table in filter(None, [metrics, requests, *console_tables(contents.breakdown)]):
+    for table in filter(
+        None, [metrics, requests, *console_tables(contents.breakdown), *election_lines(contents.elections)]
+    ):
         lines += [("bold", table[0]), *(("", text) for text in table[1:]), ("", "")]
     if wants_details():
         lines += [*detail_lines(contents, with_races=with_races), ("", "")]

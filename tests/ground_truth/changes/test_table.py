@@ -5,7 +5,7 @@ import random
 import re
 import shlex
 from collections import Counter
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
@@ -21,6 +21,7 @@ from swarmproof.records.service.interruptions import Interruption, InterruptionE
 from swarmproof.report.changes.cells import grid_of
 from swarmproof.report.changes.detection import Measure
 from swarmproof.report.changes.sentences import most_slowed
+from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.pages.html import render_html
@@ -162,6 +163,23 @@ def test_a_name_that_did_not_recover_comes_first(is_lost):
     marked = [line.name for line in grid_of(contents.changes).lines if line.is_major]
     assert marked == ["ws tick"] * is_lost + ["PUT send"]
     assert "14 times slower" in summary_of(contents).rows[0].text
+
+
+@pytest.mark.parametrize(
+    ("requests", "task", "is_shown"),
+    [
+        (["GET a"], {}, False),
+        (["GET a", "GET b"], {}, True),
+        (["GET a"], {"p50_us": 900_000}, True),
+        (["GET a"], {"failed": 1}, True),
+        (["GET a"], {"count": 7}, True),
+    ],
+)
+def test_a_task_that_only_repeats_its_request_has_no_line(requests, task, is_shown):
+    table = run_of(*(steady(name, 0.1, 0.5) for name in requests)).changes
+    phases = {phase: replace(figures, **task) for phase, figures in table.rows[0].phases.items()}
+    table = replace(table, rows=(*table.rows, replace(table.rows[0], name="browse", kind=Kind.TASK, phases=phases)))
+    assert {line.name for line in grid_of(table).lines} == {*requests, *["browse"] * is_shown}
 
 
 def test_work_that_ends_or_comes_in_waves_has_not_suffered():
