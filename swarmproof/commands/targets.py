@@ -25,6 +25,9 @@ def up(
     clocks: Annotated[
         bool, typer.Option("--clocks", help="Give each process its own clock, for clock skew faults.")
     ] = False,
+    ack: Annotated[
+        str | None, typer.Option("--ack", metavar="FORM", help="The F00D device's acknowledgement: raw or framed.")
+    ] = None,
     out: Out = RUNS,
     quiet: Quiet = False,
 ) -> None:
@@ -36,7 +39,7 @@ def up(
     """
     from swarmproof.commands.up import up as run_up
 
-    raise typer.Exit(run_up(targets or [], out, quiet=quiet, links=links, disks=disks, clocks=clocks))
+    raise typer.Exit(run_up(targets or [], out, quiet=quiet, links=links, disks=disks, clocks=clocks, ack=ack))
 
 
 def status(

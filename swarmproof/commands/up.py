@@ -31,16 +31,20 @@ def up(
     links: bool = False,
     disks: bool = False,
     clocks: bool = False,
+    ack: str | None = None,
 ) -> int:
     """Start `words` (kinds, or one plan file; all reference targets when empty) and stay; the exit code.
 
     `links`: their connections go through links that faults can change. `disks`: the data of those that have any lies on
-    disks that faults can reach. `clocks`: each process has a clock that they can set. Errors: TargetError, PlanError.
+    disks that faults can reach. `clocks`: each process has a clock that they can set. `ack`: the acknowledgement of
+    F00D devices. Errors: TargetError, PlanError.
     """
+    if ack not in (None, "raw", "framed"):
+        raise PlanError(f"--ack must be raw or framed, not {ack!r}")
     printer = Printer(quiet=quiet)
     equip = partial(_with, links=links, disks=disks, clocks=clocks)
     supervise = _for_plan if any(word.endswith(SUFFIX) for word in words) else _for_kinds
-    supervisor = supervise(words, equip, root, printer)
+    supervisor = supervise(words, equip, {"ack": ack} if ack else {}, root, printer)
     try:
         supervisor.start()
         printer.table(targets_table(supervisor.rows()))
@@ -57,8 +61,10 @@ def up(
     return EXIT_VALID
 
 
-def _for_kinds(words: Sequence[str], equip: _Equip, root: Path, printer: Printer) -> Supervisor:
-    tables = [equip(table_for(word)) for word in words or EVERYTHING]
+def _for_kinds(
+    words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer
+) -> Supervisor:
+    tables = [equip(table_for(word)).with_load_options(options) for word in words or EVERYTHING]
     kinds = [table.kind for table in tables if isinstance(table, ClusterTable)]
     if twice := [kind for kind in kinds if kinds.count(kind) > 1]:
         raise PlanError(f"{twice[0]} is listed twice; start the second with a separate `swarmproof up --out DIR`")
@@ -66,7 +72,7 @@ def _for_kinds(words: Sequence[str], equip: _Equip, root: Path, printer: Printer
     return Supervisor(run, tables, seed=1, say=printer.say)
 
 
-def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer) -> Supervisor:
+def _for_plan(words: Sequence[str], equip: _Equip, options: dict[str, str], root: Path, printer: Printer) -> Supervisor:
     """The plan's faults are not injected, but its targets get what they would need."""
     if len(words) > 1:
         raise PlanError("give `swarmproof up` either one plan file or kinds of target")
@@ -74,7 +80,8 @@ def _for_plan(words: Sequence[str], equip: _Equip, root: Path, printer: Printer)
     set_logs_private(plan.private_logs)
     if not plan.target:
         raise PlanError(f"{words[0]} has no [[target]] to start")
-    plan = plan.model_copy(update={"target": [equip(table) for table in plan.target]})
+    load = plan.load.model_copy(update={"options": {**plan.load.options, **options}})
+    plan = plan.model_copy(update={"target": [equip(table) for table in plan.target], "load": load})
     resolved = ResolvedPlan(plan, Path(words[0]).parent / (plan.folder or ""), is_interactive=True)
     for warning in (*plan.warnings, *resolved.warnings, *doubtful_values(plan.model_dump(include={"target"}))):
         printer.warn(warning)

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.fleet.load_control.profiles import profile_of
+from swarmproof.load.fleet.startup.target_options import options_of_targets
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.web_guard import guard_web_ui
@@ -187,7 +188,8 @@ OPTIONS |= {
     "ack": {
         "choices": ["raw", "framed", "any"],
         "default": "raw",
-        "help": "F00D acknowledgement to expect: a bare ACK, a framed one that identifies its packet, or any reply",
+        "help": "F00D acknowledgement to expect: a bare ACK, a framed one that identifies its packet, or any reply; "
+        "a reference device that the run starts sends that form",
     },
     "f00d_connections": {
         "choices": ["attempt", "reuse"],
@@ -350,7 +352,7 @@ def offer(*names: str) -> None:
 def without_effect(environment: Environment) -> Iterator[str]:
     """Yield one sentence for each option that differs from its default, and that no user of this test would read."""
     parsed, users = environment.parsed_options, environment.user_classes
-    defaults = {name: offered[name]["default"] for name in offered_by}
+    defaults = {name: offered[name]["default"] for name in offered_by if name not in options_of_targets(environment)}
     given = [name for name, default in defaults.items() if own_option(parsed, name, default) != default]
     of_shape = ["rate"] if environment.shape_class else []  # as `RateShape` does, it may set one
     has_class_rate = any(group.rate for group in profile_of(environment).class_groups)

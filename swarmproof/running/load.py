@@ -11,7 +11,7 @@ from swarmproof.records.run.traffic import is_loopback_host
 from swarmproof.running.launcher.locust_process import Load
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.load_hosts import environment_for, hosts_for, hosts_for_own, refuse_unrouted_host
-from swarmproof.running.plan.outside import addresses_in
+from swarmproof.running.plan.outside import LOCAL_HOSTS, addresses_in
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.request import RunRequest
 from swarmproof.running.resolved import ResolvedPlan
@@ -62,11 +62,27 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         is_host_fixed=any(target.why_missed_by(None) is not None for target in targets),
         launch=request.launch,
         options=load.locust_options,
+        target_options=_target_options(targets, [*hosts.values(), *addresses, *env.values(), *load.options.values()]),
         env=env,
         files=resolved.locustfiles,
         folder=resolved.folder or Path(),
         worker_files=load.files,
     )
+
+
+def _target_options(targets: Sequence[Target], given: Sequence[object]) -> dict[str, Sequence[str]]:
+    """The `fitting_options` of the targets that the load is given, as far as they agree."""
+    named = set(_places_in(" ".join(map(str, given))))
+    found: dict[str, set[tuple[str, ...]]] = {}
+    for target in targets:
+        if target.fitting_options and named.intersection(_places_in(target.address)):
+            for name, values in target.fitting_options.items():
+                found.setdefault(name, set()).add(tuple(values))
+    return {name: choices.pop() for name, choices in found.items() if len(choices) == 1}
+
+
+def _places_in(text: str) -> list[tuple[str, int | None]]:
+    return [("localhost" if one.host in LOCAL_HOSTS else one.host, one.port) for one in addresses_in(text)]
 
 
 def _local_pids(targets: Sequence[Target]) -> list[int]:

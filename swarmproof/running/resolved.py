@@ -7,6 +7,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
@@ -102,7 +103,15 @@ class ResolvedPlan:
     @cached_property
     def tables(self) -> Sequence[TargetTable]:
         """The targets to start, with absolute paths and with the links, disks and clocks that the faults need."""
-        return tuple(started_in(self.folder, self.network.tables))
+        options = self._given_options
+        return tuple(table.with_load_options(options) for table in started_in(self.folder, self.network.tables))
+
+    @property
+    def _given_options(self) -> dict[str, object]:
+        """The load's options that have a value: those of a typed `locust` command, and then those of the plan."""
+        words = [part for word in self.launch.arguments or () for part in word.split("=", 1)]
+        typed = [(flag, value) for flag, value in pairwise(words) if flag.startswith("--")]
+        return {key_of(name): value for name, value in (*typed, *self.plan.load.options.items())}
 
     @cached_property
     def warnings(self) -> Sequence[str]:

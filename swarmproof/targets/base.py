@@ -194,6 +194,8 @@ class Target(ABC):
     words: ClassVar[Mapping[str, str]] = {}
     #: Whether clients reach it only through references and `routed_addresses`, as with containers.
     is_only_routed: ClassVar[bool] = False
+    #: For each option in which its clients must agree with it: the values that fit, its own first.
+    fitting_options: Mapping[str, Sequence[str]] = {}
 
     @cached_property
     def capabilities(self) -> Set[str]:

@@ -130,6 +130,10 @@ class TargetTableBase(BaseModel):
         """The table with its relative paths resolved against the plan's folder."""
         return self
 
+    def with_load_options(self, options: Mapping[str, object]) -> Self:
+        """The table adjusted to the options that the user has given to the load, such as {"ack": "framed"}."""
+        return self
+
     def why_uneven(self) -> str | None:
         """For pods, whose load is not measured: the setting that may leave some idle, or "". None for other members."""
         return None

@@ -100,7 +100,8 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
         FEATURES["pod-gateway"](*json.loads(gateway))
     report = job.settings_file if isinstance(job, LoadJob) else None
     settings = Settings(job.source, Path(report or os.devnull))
-    install(settings, writes_files=report is not None and not isinstance(job, TryJob))
+    writes_files = report is not None and not isinstance(job, TryJob)
+    install(settings, writes_files=writes_files, target_options=job.context.target_options)
     import_module("locust").events.init.add_listener(
         lambda environment, **_: PLAN_CONTEXT.set(environment, job.context)
     )

@@ -109,6 +109,7 @@ class Load:
     class_loads: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # this and the next: see PlanContext
     last_deadline_s: float = 0.0
     target_pids: Callable[[], Sequence[int]] = tuple  # a function, because a restart changes them
+    target_options: Mapping[str, Sequence[str]] = field(default_factory=dict)  # see PlanContext
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -188,6 +189,7 @@ class LocustFleet:
             last_deadline_s=load.last_deadline_s,
             target_pids=load.target_pids(),
             is_rehearsal=launch.is_rehearsal,
+            target_options=load.target_options,
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []

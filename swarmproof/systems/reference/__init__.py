@@ -21,6 +21,7 @@ ENVELOPE = _server(
     starts_by_default=True,
 )
 F00D = _server(
+    table=f"{__name__}.config:F00DTable",
     protocol="f00d",
     capabilities={CLOCK, "modes"},
     scenarios=("f00d", "mixed:f00d-host", "hostile:f00d-host"),

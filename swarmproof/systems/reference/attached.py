@@ -1,5 +1,7 @@
 """A reference server that is already running, under an agent (`targets.runtime.agent`)."""
 
+from collections.abc import Sequence
+
 from swarmproof.protocols.host import parse_host
 from swarmproof.targets.base import READY_WITHIN_S, Context, Member, Target, accepts
 from swarmproof.targets.runtime.agent.node import AgentNode
@@ -27,9 +29,10 @@ class AttachedMember(Member):
 class AttachedServer(Target):
     """Stopping it leaves the server running."""
 
-    def __init__(self, kind: str, name: str, address: str, context: Context) -> None:
+    def __init__(self, kind: str, name: str, address: str, context: Context, arguments: Sequence[str] = ()) -> None:
         self.kind, self.name, self.address = kind, name, address
         self._member = AttachedMember(name, *parse_host(address).addresses[0], context)
+        self._member.process.arguments = arguments
         self._members = [self._member]
 
     def start(self) -> None:

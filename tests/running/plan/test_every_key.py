@@ -104,6 +104,7 @@ OF_TARGET = {
     "ports": [7001, 7002, 7003],
     "arguments": ["--x"],
     "settings": {"a": "b"},
+    "ack": "framed",
     "port": 7001,
     "attach": "tcp://127.0.0.1:7",
     "command": "sleep 2",

@@ -16,6 +16,7 @@ from swarmproof.load.fleet.processes.attached import EXTENSION
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.selector_check import why_selector_is_unmatched
 from swarmproof.load.fleet.startup.settings import ERROR_PREFIX
+from swarmproof.load.fleet.startup.target_options import why_options_misfit
 from swarmproof.load.fleet.startup.unused_loads import why_load_is_unused
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.tags import unknown_tags
@@ -35,6 +36,8 @@ def refuse_idle_options(environment: Environment, **_: Any) -> None:
         return
     if unused := why_load_is_unused(available_classes(environment).values()):
         raise SystemExit(f"{ERROR_PREFIX}{unused}")
+    if misfit := why_options_misfit(environment, vars(parsed)):
+        raise SystemExit(f"{ERROR_PREFIX}{misfit}")
     if hidden := next(filter(None, map(why_task_hides_method, environment.user_classes)), ""):
         raise SystemExit(f"{ERROR_PREFIX}{hidden}")
     if parsed.headless and (why := why_selector_is_unmatched(environment, own_option(parsed, "threshold") or "")):

@@ -50,6 +50,8 @@ class PlanContext(NamedTuple):
     target_pids: Sequence[int] = ()
     #: Whether it is `swarmproof try`.
     is_rehearsal: bool = False
+    #: For each option in which the clients must agree with a target: the values that fit, the default first.
+    target_options: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> "PlanContext":

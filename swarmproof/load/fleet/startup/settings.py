@@ -8,12 +8,13 @@ import contextlib
 import json
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.startup.plan_options import fit, why_unrecognized
+from swarmproof.load.fleet.startup.target_options import set_defaults
 from swarmproof.load.locust_adapter.parsers import (
     actions_by_flag,
     actions_of,
@@ -116,7 +117,9 @@ class Settings:
         return {name: value for name, value in variables.items() if name not in ignored}
 
 
-def install(settings: Settings, *, writes_files: bool = True) -> None:
+def install(
+    settings: Settings, *, writes_files: bool = True, target_options: Mapping[str, Sequence[str]] | None = None
+) -> None:
     """Make Locust's parsers skip the settings that do not apply. `writes_files`: whether --csv and --html count."""
 
     def parse_known_args(parser: Any, parse: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
@@ -124,6 +127,7 @@ def install(settings: Settings, *, writes_files: bool = True) -> None:
             sys.argv[1:] = fit(sys.argv[1:], parser, for_worker="--worker" in sys.argv)
             settings.leave_to_script(actions_by_flag(parser))
             settings.report_options(actions_by_flag(parser))
+            set_defaults(parser, target_options or {})
         options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
         parser.set_defaults(run_planned=True)  # see `launch.is_planned`
         parsed, unknown = parse(parser, *arguments, **options)

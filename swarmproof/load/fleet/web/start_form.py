@@ -25,6 +25,7 @@ from swarmproof.load.fleet.environment_state import IS_HOST_FIXED
 from swarmproof.load.fleet.load_control.profiles import load_options
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.load.fleet.startup.selector_check import why_selector_is_unmatched
+from swarmproof.load.fleet.startup.target_options import why_options_misfit
 from swarmproof.load.fleet.web.form_fields import declared_profile, is_host_unused, label_of, why_invalid
 from swarmproof.load.fleet.web.form_values import StartForm, means
 from swarmproof.load.locust_adapter.environment.parts import app_of, available_classes, options_of, web_ui_of
@@ -124,7 +125,8 @@ class SwarmGate:
             )
         if is_changed and IS_HOST_FIXED.get(environment):
             return "Host cannot be changed here: it is checked against the target when the command starts. Use --host."
-        return self._leaves_target() or self._invalid_load() or self._unmatched_selector()
+        misfit = "" if is_changed else why_options_misfit(environment, request.form)
+        return self._leaves_target() or misfit or self._invalid_load() or self._unmatched_selector()
 
     def _unmatched_selector(self) -> str:
         options = self._environment.parsed_options
