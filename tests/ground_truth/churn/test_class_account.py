@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, asked_by_second, user_deviations
+from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE, Deviation, asked_by_second, user_deviations
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, UserEnd
 from swarmproof.records.run.load_info import LoadInfo
 
@@ -32,3 +32,12 @@ def test_a_class_that_no_worker_ran_is_missing():
 def test_a_class_that_has_finished_is_not_missing():
     buyers = account(2, 0, started=2, ends=Counter({UserEnd(101, EndCause.FINISHED): 2}))
     assert not list(user_deviations({"Buyer": buyers, "Reader": account(60, 60)}, LOAD))
+
+
+def test_a_deviation_reads_as_a_sentence():
+    def said(is_excess, users, *classes):
+        return str(Deviation(is_excess, users, 4, 0.5, 100, 103, classes))
+
+    assert said(False, 10, *"ABCDE") == "up to 10 users in 5 classes were missing for 4 s"
+    assert said(False, 1) == "1 user was missing for 4 s"
+    assert said(True, 2, "Buyer") == "up to 2 extra Buyer users ran for 4 s"

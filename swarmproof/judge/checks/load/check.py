@@ -101,8 +101,10 @@ def assess(case: Case) -> Assessment | None:
 
 def _of_deviation(deviation: Deviation) -> Observation:
     kind = DIFFERENT_LOAD if deviation.share > MAX_MISSING_SHARE else UNEVEN_LOAD
-    whose = f"{deviation.classes[0]}'s" if deviation.classes else "the"
-    text = f"the records show {deviation}, which is {deviation.share:.1%} of {whose} load"
+    text = f"{deviation}, which changed the load"
+    if deviation.classes:
+        text += f" of {deviation.classes[0]}" + ", the most affected class," * bool(deviation.classes[1:])
+    text += f" by {deviation.share:.1%}"
     return Observation(kind, "", text, deviation.first_s * NS_PER_S, (deviation.last_s + 1) * NS_PER_S)
 
 

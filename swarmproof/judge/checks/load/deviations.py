@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.wording import plural
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
@@ -37,8 +36,14 @@ class Deviation:
     classes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        users = plural(self.users, "user") + (f" of {name_some(self.classes)}" if self.classes else "")
-        return f"up to {users} too {'many' if self.is_excess else 'few'} for {self.seconds} s"
+        """Such as `up to 10 users in 5 classes were missing for 4 s`, or `1 extra Buyer user ran for 3 s`."""
+        is_one_class, is_one_user = len(self.classes) == 1, self.users == 1
+        noun = " ".join([*["extra"] * self.is_excess, *self.classes * is_one_class, "user"])
+        users = "up to " * (not is_one_user) + plural(self.users, noun)
+        if self.classes[1:]:
+            users += f" in {len(self.classes)} classes"
+        missing = "was missing" if is_one_user else "were missing"
+        return f"{users} {'ran' if self.is_excess else missing} for {self.seconds} s"
 
 
 class _Plan:
