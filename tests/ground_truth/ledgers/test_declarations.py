@@ -106,3 +106,14 @@ def test_a_delete_link_is_offered_acknowledge(method, status, is_offered):
     story = Story().write("kept", "new").write("gone", "new").delete("gone", "info", request=request)
     (stalled,) = (found for found in story.check({"kept": "new"}).observations if found.kind == STALLED_LEDGER)
     assert ("acknowledge()" in stalled.next_step) == is_offered
+
+
+def test_a_ledger_that_ends_at_a_rate_limit_counts_every_indeterminate_write():
+    story, table = Story(), {}
+    for number, status in enumerate([200] * 40 + [429] * 7 + [503] * 2 + [200] + [429] * 8):
+        ref, request = f"r{number}", BlockTrace([StoredAttempt("POST", "/orders", Delivery.ANSWERED, status)]).pack()
+        story.write(ref, "new", "ok" if status == 200 else "info", request=request).add("detail", [ref, None, 1])
+        table |= {ref: "new"} if status == 200 else {}
+    (stalled,) = (found for found in story.check(table).observations if found.kind == STALLED_LEDGER)
+    facts = ("last 8 writes", "17 indeterminate", "41 acknowledged", "15 × status 429, 2 × status 503")
+    assert [fact for fact in facts if fact not in stalled.text] == []

@@ -336,6 +336,9 @@ def _describe(case: Case, incident: Incident) -> str:
         return f"{name} {incident.doubt or incident.symptom}"
     if incident.symptom == IDLE:
         return f"a stream of {name} was stalled or idle until the load ended"
+    if incident.symptom == STALLED:  # its client cannot know whether the server had anything to send
+        how_long = "for unusually long" if incident.has_ended else "any more until the load ended"
+        return f"no event arrived on a stream of {name} {how_long}"
     if incident.has_ended:
         return f"{name} had an outage: it {_symptom(case, incident)}"
     return f"{name} had worked, then {_symptom(case, incident)}, and had not recovered when the load ended"
@@ -431,6 +434,8 @@ def summary(case: Case, incidents: Sequence[Incident]) -> str:
     worst = max(incidents, key=_severity)
     if worst.is_doubtful or not worst.has_ended:
         return f"{_describe(case, worst)} (up to {worst.length_s:.0f} s)"
+    if all(one.symptom == STALLED for one in incidents if not one.is_doubtful):
+        return f"{_describe(case, worst)} ({worst.length_s:.1f} s)"
     names = len({one.name for one in incidents if not one.is_doubtful})
     others = f" and {plural(names - 1, 'other name')}" if names > 1 else ""
     length = length_text(worst.at_least_s, worst.length_s)

@@ -1,10 +1,13 @@
 """The outcomes that a fault makes indeterminate, and what those that no fault explains say about the run."""
 
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 import numpy as np
 
+from swarmproof.core.listing import name_some
+from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.judge.run_events import Bools
@@ -15,13 +18,12 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.workloads.ledger.checking.entries import Entries
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, Step, Steps, Writes
 
-#: A ledger has stopped working if so many writes at its end came to nothing, and chance is less likely than this.
+#: A ledger has stalled if so many writes at its end came to nothing, and chance is less likely than this.
 _MIN_STALLED: Final = 5
 _CHANCE: Final = 0.001
 #: A step that is in flight when a fault begins has been sent at most so long before.
 IN_FLIGHT_NS: Final = 1_000_000_000
 
-_CEASED: Final = "it stopped working"
 _MOSTLY_OPEN: Final = "most outcomes are unknown"
 
 #: Returns the next step for blocks that ended like the given one.
@@ -83,13 +85,13 @@ def observations(name: str, writes: Writes, is_found: Bools, asked: Asked, advis
     decided = ~is_indeterminate | is_found | declined
     futile, total = ended & ~decided, len(writes.refs)
     stalled = _stalled(writes, futile, decided, outside, asked)
-    problem = _CEASED if stalled else ""
+    problem = f"none of the last {grouped(len(stalled))} writes was acknowledged" if stalled else ""
     if not stalled and 2 * (futile & outside).sum() > total:
         stalled, problem = np.flatnonzero(futile & outside).tolist(), _MOSTLY_OPEN
-    if rows := stalled or np.flatnonzero(ended & outside).tolist():
-        acknowledged = grouped(writes.outcomes.count(ACKNOWLEDGED))
-        what = f"{plural(len(rows), 'indeterminate write')} beside {acknowledged} acknowledged"
-        yield _unexplained(name, what, writes.trace(rows[0]), problem, advise)
+    if rows := sorted({*stalled, *np.flatnonzero(ended & outside).tolist()}):
+        what = _counted(len(rows), "write", writes.outcomes.count(ACKNOWLEDGED), asked)
+        example = writes.trace((stalled or rows)[0])
+        yield _unexplained(name, f"{what}{_replies(map(writes.trace, rows), example)}", example, problem, advise)
 
 
 def edit_observations(name: str, entries: Entries, asked: Asked, advise: _Adviser) -> Iterator[Observation]:
@@ -97,7 +99,7 @@ def edit_observations(name: str, entries: Entries, asked: Asked, advise: _Advise
     windows, is_open = asked.fault_windows, entries.outcomes == INDETERMINATE
     if windows is None:
         return
-    for kind, noun in ((CHANGE, "indeterminate change"), (DELETE, "indeterminate deletion")):
+    for kind, noun in ((CHANGE, "change"), (DELETE, "deletion")):
         steps = entries.edits(entries.of_kind(kind) & is_open)
         steps = [step for step in steps if step.trace.ending is not Ending.STOPPED and step.trace != BlockTrace()]
         total = len(steps) + int((entries.of_kind(kind) & ~is_open).sum())
@@ -105,12 +107,32 @@ def edit_observations(name: str, entries: Entries, asked: Asked, advise: _Advise
             steps = [step for step in steps if not first - IN_FLIGHT_NS <= step.call_ns <= last]
         if steps:
             acknowledged = int((entries.of_kind(kind) & (entries.outcomes == ACKNOWLEDGED)).sum())
-            what = f"{plural(len(steps), noun)} beside {grouped(acknowledged)} acknowledged"
+            what = _counted(len(steps), noun, acknowledged, asked)
+            what += _replies((step.trace for step in steps), steps[0].trace)
             yield _unexplained(name, what, steps[0].trace, _MOSTLY_OPEN if 2 * len(steps) > total else "", advise)
 
 
-def _unexplained(name: str, what: str, example: BlockTrace, problem: str, advise: _Adviser) -> Observation:
-    text = f"no fault explains {what} ({example})".removesuffix(" ()")
+def _counted(number: int, noun: str, acknowledged: int, asked: Asked) -> str:
+    where = " outside the faults" if asked.fault_windows else ""
+    return f"{plural(number, f'indeterminate {noun}')}{where} beside {grouped(acknowledged)} acknowledged"
+
+
+def _replies(traces: Iterable[BlockTrace], example: BlockTrace) -> str:
+    """Return how the last attempts of these blocks ended, with an example, in brackets."""
+    results = Counter(_last_result(trace) for trace in interruptible(traces))
+    counts = [f"{grouped(number)} × {result}" for result, number in results.most_common() if result]
+    parts = [name_some(counts), str(example)]
+    return f" ({', as in '.join(filter(None, parts))})" if any(parts) else ""
+
+
+def _last_result(trace: BlockTrace) -> str:
+    if not trace.attempts:
+        return ""
+    last = trace.attempts[-1]._replace(location="")  # it may differ for each write
+    return last.result() if last.status is None else f"status {last.result()}"
+
+
+def _unexplained(name: str, text: str, example: BlockTrace, problem: str, advise: _Adviser) -> Observation:
     if not problem:
         return Observation(INDETERMINATE_WRITES, name, f"{name}: {text}")
     return Observation(STALLED_LEDGER, name, f"{name}: {problem}: {text}", next_step=advise(example))

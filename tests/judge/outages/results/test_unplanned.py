@@ -5,7 +5,7 @@ import pytest
 from swarmproof.judge import kinds
 from swarmproof.judge.checks.availability import outages
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT
+from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT, STALLED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
 from tests.ground_truth.simulator.scenario import READ, WRITE
@@ -37,6 +37,8 @@ def observed(case, found):
     ("found", "kind", "fact"),
     [
         (incident(5, 8), kinds.OUTAGE, "had an outage: it failed"),
+        (incident(5, 8, STALLED), kinds.OUTAGE, "no event arrived"),
+        (incident(15, symptom=STALLED), kinds.LASTING_OUTAGE, "no event arrived"),
         (incident(25), kinds.OPEN_OUTAGE, "use -t 40s"),
         (incident(15), kinds.LASTING_OUTAGE, "deadline of 10 s"),
         (incident(25, series_s=START_S + 5), kinds.LASTING_OUTAGE, "on and off for 25.0 s"),
