@@ -190,6 +190,8 @@ class LoadInfo(JsonRecord):
     worker_counts: Mapping[str, WorkerCount] = EMPTY
     lost_workers: Sequence[str] = ()
     returned_workers: Sequence[str] = ()
+    #: Those that joined after the load had begun.
+    joined_workers: Sequence[str] = ()
     #: Those that left during the load after a signal, with complete records.
     left_workers: Sequence[str] = ()
     #: Whether workers were lost, and none was left at the end of the load.

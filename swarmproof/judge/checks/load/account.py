@@ -296,6 +296,16 @@ def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
         yield plural(tasks, "task") + (f" ({details})" if details else "")
 
 
+def _describe_worker_changes(load: LoadInfo) -> str:
+    changes = {
+        "joined late": load.joined_workers,
+        "left early": load.left_workers,
+        "lost, whose last requests are missing": load.lost_workers,
+    }
+    text = ", ".join(f"{grouped(len(workers))} {what}" for what, workers in changes.items() if workers)
+    return f" ({text})" if text else ""
+
+
 def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
     """Sum up the account, as in `5 of 20 users ran 412 tasks (3 failed) on 2 workers; 15 users gave up`."""
     if not (active := [user_class for user_class in classes if user_class.recorded.started]):
@@ -319,8 +329,7 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     if workers:
         recorded = sum(worker.held is not None for worker in workers)
         text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
-    if load.lost_workers and workers:
-        text += f" ({len(load.lost_workers)} lost, whose last requests are missing)"
+        text += _describe_worker_changes(load)
     ended = {
         "finished": sum(user_class.finished for user_class in active),
         "gave up": sum(user_class.gave_up.total() for user_class in active),
@@ -337,7 +346,8 @@ def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], l
     if restarted := sum(count for _, count in load.restarted_users):
         parts.append(f"{plural(restarted, 'user')} of unreachable workers started again elsewhere")
     if surplus := surplus_arrivals(load):
-        parts.append(f"{plural(abs(surplus), 'arrival')} too {'many' if surplus > 0 else 'few'}")
+        more = "more" if surplus > 0 else "fewer"
+        parts.append(f"the workers counted {plural(abs(surplus), f'{more} arrival')} than the schedule had")
     if silent := [row.name for row in active if row.silent_tasks and not (row.works_in_tasks or row.is_holding)]:
         parts.append(f"the tasks of {name_some(silent)} reported no request")
     return "; ".join(parts)

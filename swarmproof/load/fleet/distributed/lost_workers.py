@@ -11,7 +11,9 @@ from locust.runners import STATE_MISSING, MasterRunner
 
 from swarmproof.core.intervals import joined
 from swarmproof.load.fleet.distributed.rebalancing import Rebalancer
+from swarmproof.load.fleet.distributed.worker_changes import WorkerChanges
 from swarmproof.load.fleet.distributed.worker_slots import SLOTS, SlotReport
+from swarmproof.load.fleet.joining.notices import NOTICES
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership import heartbeats
 from swarmproof.load.locust_adapter.membership.last_worker import LastWorker
@@ -44,6 +46,7 @@ class LostWorkers:
         #: Whether all workers had left or were leaving when the load ended.
         self.have_all_left = False
         self._leaving: dict[str, dict[str, int]] = {}  # those that have announced it, with their remaining users
+        self._changes = WorkerChanges()
         self._on_disk: set[str] = set()
         self._members: set[str] = set()  # not silent, or silent with their users
         self._exits_at: dict[str, float] = {}
@@ -56,6 +59,7 @@ class LostWorkers:
         """Follow the workers and rebalance their users until the test stops."""
         if self._is_master:
             self._rebalancer = Rebalancer(self._runner)
+            self._changes = WorkerChanges(self._runner.clients, NOTICES.write if NOTICES.is_supervised else None)
             self._watcher = self._runner.greenlet.spawn(self._look_forever)
 
     def _on_slots(self, msg: Any, **_: Any) -> None:
@@ -115,6 +119,7 @@ class LostWorkers:
             self._note_absence(time.monotonic(), max(map(heartbeats.silence_s, absent)))
         self._members = {node.id for node in (*heard, *silent)}
         if self._rebalancer:
+            self._changes.update([node.id for node in heard], self._leaving)
             self._rebalancer.update(heard, silent, self._leaving)
         return bool(heard) or not absent or max(map(heartbeats.exits_in_s, absent)) > 0
 
@@ -138,6 +143,7 @@ class LostWorkers:
         self._last.discard()
         nodes = list(self._runner.clients.all)
         self._members = {node.id for node in nodes if node.state != STATE_MISSING}
+        self._changes.update(self._members - self.lost, self._leaving)  # the last worker's departure ends the test
         self.have_all_left = bool(self._leaving) and self._members <= self._leaving.keys()
         for node in nodes:
             if node.id not in self._on_disk and heartbeats.is_connected(self._runner, node):
@@ -166,7 +172,8 @@ class LostWorkers:
     def facts(self) -> dict[str, Any]:
         """Return the entries for run.json."""
         workers = LoadInfo(lost_workers=sorted(self.lost), returned_workers=sorted(self.returned - self.lost))
-        workers |= LoadInfo(left_workers=sorted(self._leaving.keys() - self.lost)).without_empty()
+        left = sorted(self._leaving.keys() - self.lost)
+        workers |= LoadInfo(joined_workers=sorted(self._changes.joined), left_workers=left).without_empty()
         if self._rebalancer and (self._rebalancer.has_changed or self.lost or self.returned):
             workers |= self._rebalancer.load_info() | LoadInfo(
                 worker_absences=list(self._absences),

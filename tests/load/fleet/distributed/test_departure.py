@@ -261,3 +261,25 @@ def test_a_ledger_has_the_writes_of_a_remote_worker_that_left(run: Run, is_lossy
     of_leaver = sum(entry.process == leaving.popen.pid for entry in run.log("Writer"))
     assert (result.returncode, evidence["acknowledged_writes"], run.count("Writer")) == (int(is_lossy), 100, 100)
     assert (evidence["lost_writes"], list(run.load.lost_workers)) == (of_leaver * is_lossy, [])
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("command", ["locust", "run"])
+def test_the_master_prints_who_joins_and_leaves_and_the_result_counts_them(run: Run, command: str) -> None:
+    steady = "class Steady(Stock):\n    task_s = 0.2\n"
+    first, _ = start_fleet(run, steady, command=command, users=6, until_stopped=command == "run")
+    run.wait_for(lambda: len({entry.process for entry in run.log("Steady")}) == 2)
+    late = run.add_worker(SCRIPT)
+    run.wait_for(lambda: late.popen.pid in {entry.process for entry in run.log("Steady")})
+    first.signal(signal.SIGTERM)
+    run.wait_for(lambda: first.popen.poll() is not None)
+    run.wait_for(lambda: "is leaving the test" in run.stdout() + run.main.log())
+    printed = run.stdout() + run.main.log()
+    run.main.signal(signal.SIGINT)
+    result = run.finish()
+    (joined,), (left,) = run.load.joined_workers, run.load.left_workers
+    processes = [run.load.worker_counts[worker].process for worker in (joined, left)]
+    assert [str(late.popen.pid) in processes[0], str(first.popen.pid) in processes[1]] == [True, True]
+    assert joined in printed
+    assert f"{left} is leaving" in printed
+    assert "on 3 workers (1 joined late, 1 left early)" in str(result.verdict)
