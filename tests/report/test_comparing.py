@@ -88,6 +88,41 @@ def test_what_differed_is_named_and_what_always_differs_is_not(tmp_path: Path) -
     assert found == {"seed": ("1", "2"), "plan load.users": ("20", "50"), "versions python": ("3.12", "3.13")}
 
 
+def plain_run(root: Path, **load: object) -> RunDirectory:
+    """A run of plain Locust, which has no plan and no seed."""
+    run = RunDirectory.create(root, "plain")
+    usual = {"users": 20, "rate": "100", "run_time_s": 6, "start_ns": S, "end_ns": 7 * S, "options": {}}
+    stored = {key: value for key, value in (usual | load).items() if value is not None}
+    run.write_json("run.json", {"load": stored, "invocation": {"way": "locust"}})
+    return run
+
+
+@pytest.mark.parametrize(
+    ("load", "expected"),
+    [
+        ({}, {}),
+        ({"rate": "50", "users": 5}, {"rate": ("100", "50"), "users": ("20", "5")}),
+        ({"run_time_s": 15, "end_ns": 16 * S}, {"run time": ("6 s", "15 s")}),
+        ({"end_ns": 3 * S}, {"run time": ("6 s", "ended after 2 s")}),
+        ({"options": {"--tags": "read"}}, {"--tags": ("–", "read")}),
+        ({"worker_counts": {"w": {}}}, {"workers": ("0", "1")}),
+    ],
+)
+def test_the_loads_of_runs_without_a_plan_are_compared(tmp_path: Path, load: dict, expected: dict) -> None:
+    found = compare(read_contents(plain_run(tmp_path / "a")), read_contents(plain_run(tmp_path / "b", **load)))
+    assert {entry.what: (entry.a, entry.b) for entry in found.differences} == expected
+
+
+def test_only_what_both_runs_recorded_is_called_the_same(tmp_path: Path) -> None:
+    new, old = (read_contents(plain_run(tmp_path / n, options=o)) for n, o in (("a", {"--pin": "***"}), ("b", None)))
+    found = compare(new, old)
+    assert not found.differences
+    assert "rate" in found.compared
+    assert not {"plan", "seed", "classes", "load options"} & set(found.compared)
+    assert found.sameness in comparison_lines(found)
+    assert "load options (except --pin)" in compare(new, new).compared
+
+
 def test_a_comparison_reads_as_lines(tmp_path: Path) -> None:
     a, b = loaded_run(tmp_path, 1), loaded_run(tmp_path, 2, mean_ms=3.0)
     figures = {"first_ack_s": {"min": 0.4, "median": 0.5, "max": 0.6, "count": 3}}

@@ -155,6 +155,8 @@ class LoadInfo(JsonRecord):
     profile: LoadProfile = LoadProfile()
     versions: Mapping[str, str] = EMPTY
     arguments: Sequence[str] = ()
+    #: By flag, the further options that shape the load and differ from their defaults; None up to release 0.6.0.
+    options: Mapping[str, str] | None = None
     run_time_s: float | None = NULL
     #: The length of the rate's stages, if the load ends with them.
     stages_s: float | None = None

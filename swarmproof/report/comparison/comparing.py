@@ -1,13 +1,16 @@
 """`swarmproof compare RUN_A RUN_B`: what two runs have in common, what not, and which differences mean something."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
+from swarmproof.core.listing import name_some
+from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.outages.recovery import WORDS
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.compared_metrics import MetricPair, compared_metrics
+from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_settings, option_settings
 from swarmproof.report.comparison.variation import difference
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.json_values import is_number
@@ -19,6 +22,8 @@ from swarmproof.report.topics.load_account import class_schedules
 PERCENTILES: Final = {"p50": 50.0, "p90": 90.0, "p99": 99.0, "p99.9": 99.9}
 #: Differences of the plans that are listed; two unrelated plans differ in everything.
 _MOST_DIFFERENCES: Final = 40
+#: The keys of `RunInfo.setup`, in a sentence.
+_SETUP_WORDS: Final = {"plan": "plan", "seed": "seed", "versions": "versions", "host": "machine"}
 
 HONESTY: Final = (
     "higher, lower: the difference exceeds the variation within each run (rank test, 1 %); "
@@ -75,6 +80,15 @@ class Comparison:
     #: Rows of a count's name and its value in each run.
     ledgers: list[list[str]] = field(default_factory=list)
     metrics: list[MetricPair] = field(default_factory=list)
+    #: The settings that both runs recorded, so that `differences` would list them.
+    compared: list[str] = field(default_factory=list)
+
+    @property
+    def sameness(self) -> str:
+        """The sentence for runs without `differences`."""
+        if not self.compared:
+            return "the runs recorded no settings to compare"
+        return f"these are the same in both runs: {', '.join(self.compared)}"
 
     def to_json(self) -> dict[str, Any]:
         optional = ("ledgers", "metrics")
@@ -107,6 +121,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         notes + about_metrics,
         compared_ledgers(a.stored, b.stored),
         metrics,
+        _compared(a, b),
     )
 
 
@@ -131,25 +146,54 @@ def plan_name(contents: Contents) -> str:
 
 
 def differences(a: Contents, b: Contents) -> Iterator[Difference]:
-    """What the runs were told: plan by key, seed, versions, host. Addresses and times always differ: left out."""
+    """What the runs were told: load, plan by key, seed, versions, host. Addresses and times always differ: left out."""
+    of_setups = list(_setup_differences(a, b))
+    have_plans = bool(a.info.stored_plan and b.info.stored_plan)
+    yield from _load_differences(a, b, {entry.what for entry in of_setups[:_MOST_DIFFERENCES] if have_plans})
     if a.info.load.fast_requests != b.info.load.fast_requests:  # a run of plain Locust has no plan
         yield Difference("--fast-requests", *("on" if run.info.load.fast_requests else "off" for run in (a, b)))
     ours, theirs = class_schedules(a.info.load), class_schedules(b.info.load)  # the script may have changed
     for name in sorted({*ours, *theirs}):
         if ours.get(name) != theirs.get(name):
-            yield Difference(f"load of {name}", ours.get(name, "–"), theirs.get(name, "–"))
-    found = 0
+            yield Difference(f"load of {name}", ours.get(name, NOT_SET), theirs.get(name, NOT_SET))
+    yield from of_setups[:_MOST_DIFFERENCES]
+    if omitted := of_setups[_MOST_DIFFERENCES:]:
+        yield Difference("and more", f"{len(omitted)} keys", "")
+
+
+def _load_differences(a: Contents, b: Contents, listed: Collection[str]) -> Iterator[Difference]:
+    """Leave out those that are `listed` as a key of the plans."""
+    ours, theirs = load_settings(a.info), load_settings(b.info)
+    pairs = {name: (ours[name], theirs[name]) for name in ours if name in theirs}
+    our_options, their_options = option_settings(a.info), option_settings(b.info)
+    if our_options is not None and their_options is not None:
+        for flag, setting in sorted((our_options | their_options).items()):
+            default = Setting(NOT_SET, setting.plan_key)
+            pairs[flag] = our_options.get(flag, default), their_options.get(flag, default)
+    for name, (first, second) in pairs.items():
+        keys = (f"plan load.{first.plan_key}", f"plan load.options.{first.plan_key}")
+        is_listed = first.plan_key == second.plan_key and any(key in listed for key in keys)
+        if first.text != second.text and not is_listed:
+            yield Difference(name, first.text, second.text)
+
+
+def _setup_differences(a: Contents, b: Contents) -> Iterator[Difference]:
     of_b = b.info.setup()
     for what, of_a in a.info.setup().items():
         ours, theirs = _flat(of_a), _flat(of_b[what])
         for key in sorted({*ours, *theirs}):
             if ours.get(key) != theirs.get(key) and (what, key) not in (("plan", "seed"), ("plan", "private_logs")):
-                found += 1
-                if found <= _MOST_DIFFERENCES:
-                    label = f"{what} {key}".strip()
-                    yield Difference(label, ours.get(key, "–"), theirs.get(key, "–"))
-    if found > _MOST_DIFFERENCES:
-        yield Difference("and more", f"{found - _MOST_DIFFERENCES} keys", "")
+                yield Difference(f"{what} {key}".strip(), ours.get(key, NOT_SET), theirs.get(key, NOT_SET))
+
+
+def _compared(a: Contents, b: Contents) -> list[str]:
+    theirs = load_settings(b.info)
+    names = [name for name in load_settings(a.info) if name in theirs]
+    if (options := a.info.load.options) is not None and b.info.load.options is not None:
+        hidden = [flag for flag, text in options.items() if HIDDEN in text]
+        names.append("load options" + (f" (except {name_some(hidden)})" if hidden else ""))
+    setups = a.info.setup(), b.info.setup()
+    return names + [word for key, word in _SETUP_WORDS.items() if all(_flat(setup[key]) for setup in setups)]
 
 
 def _flat(value: Any, prefix: str = "") -> dict[str, str]:

@@ -31,7 +31,7 @@ def comparison_lines(found: Comparison) -> list[str]:
         rows = [[entry.what, entry.a, entry.b] for entry in found.differences]
         lines += ["", *_table(["setting", "A", "B"], rows, left=(0, 1, 2))]
     else:
-        lines += ["", "plan, seed, versions and host are the same"]
+        lines += ["", found.sameness]
     for label, names in (("A", found.only_a), ("B", found.only_b)):
         if names:
             lines.append(f"only in {label}: {', '.join(names)}")

@@ -10,6 +10,8 @@ from swarmproof.core.redaction import redact_data
 from swarmproof.load.fleet.load_control import fast_requests
 from swarmproof.load.fleet.load_control.planned_times import stages_s
 from swarmproof.load.fleet.measuring.generator_health import Health
+from swarmproof.load.fleet.measuring.load_options import load_options
+from swarmproof.load.fleet.measuring.redacted_output import newest_parser
 from swarmproof.load.fleet.startup.run_directory import scenario_of
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.own_options import own_option
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 
 def describe_load(environment: Environment, role: str, start_ns: int, clock: list[int], rate: str) -> dict[str, Any]:
     """Return the entries that are known when the load starts. `clock` is a reading of the clock of `start_ns`."""
-    options = options_of(environment)
+    options, parser = options_of(environment), newest_parser()
     return LoadInfo(
         locustfile=scenario_of(options),
         locustfile_paths=redact_data(str(getattr(options, "locustfile", "") or "")),
@@ -40,6 +42,7 @@ def describe_load(environment: Environment, role: str, start_ns: int, clock: lis
         rate=rate,
         versions=versions(),
         arguments=without_secrets(sys.argv[1:]),
+        options=load_options(parser, options) if parser else None,
         run_time_s=getattr(options, "run_time", None),
         stages_s=stages_s(environment),
         has_shape=environment.shape_class is not None,

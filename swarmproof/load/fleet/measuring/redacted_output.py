@@ -39,6 +39,11 @@ def secret_flags() -> list[str]:
     return secret_spellings(_parser, sys.argv[1:]) if _parser else []
 
 
+def newest_parser() -> Any:
+    """Return the parser that has the locustfile's options; None if a program uses Locust without one."""
+    return _parser
+
+
 def _keep_parser(parser: Any, **_: Any) -> None:
     global _parser
     _parser = parser
