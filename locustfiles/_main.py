@@ -4,13 +4,17 @@
     locust                      the same in the web UI
     locust --master             the same with workers, each started as `locust --worker`
 
-The users are those of locustfiles/mixed.py. `[tool.locust]` in pyproject.toml names this file; the underscore keeps it
-out of the scenarios of plans, and out of `locust -f locustfiles/`.
+The servers, the kill and the limits are in main.toml, and the users in mixed.py. `[tool.locust]` in pyproject.toml
+names this file; the underscore keeps it out of the scenarios of plans, and out of `locust -f locustfiles/`.
 """
 
+from pathlib import Path
+
 from swarmproof.load.fleet.startup.main_job import hand_over_to_supervisor
-from swarmproof.locustfiles.mixed import MixedEnvelope, MixedF00D, MixedRaftKv, MixedWebSocketEcho, MixedWebSocketRpc
+from swarmproof.load.host_options import user_classes_in
+from swarmproof.locustfiles import mixed
 
-USERS = (MixedEnvelope, MixedF00D, MixedWebSocketEcho, MixedWebSocketRpc, MixedRaftKv)
+USERS = user_classes_in(vars(mixed))
+globals().update({user.__name__: user for user in USERS})  # Locust looks for the classes in this module
 
-hand_over_to_supervisor(USERS)
+hand_over_to_supervisor(USERS, Path(__file__).with_name("main.toml"))

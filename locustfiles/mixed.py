@@ -8,11 +8,15 @@
 
 Of 20 users 4 speak envelope, 2 F00D, 3 WebSocket echo, 3 RPC, and 8 use the Raft store. They think for some
 milliseconds between requests, so that the protocols share the generator instead of fighting for it.
+
+These are also the users of the main job. A further class with `host_option = "NAME_host"` loads the target NAME of
+main.toml.
 """
 
 from locust import between
 
 from swarmproof.load import options
+from swarmproof.load.host_options import offer_further_hosts
 from swarmproof.locustfiles import envelope, f00d, raft_kv, websocket_echo, websocket_rpc
 
 # Mean 5 ms: about 200 requests a second for each user, 4,000 for twenty: a third of what one core can do.
@@ -23,6 +27,7 @@ options.offer_host("f00d", "tcp://127.0.0.1:9500", "F00D device")
 options.offer_host("echo", "ws://127.0.0.1:8080", "WebSocket echo server")
 options.offer_host("rpc", "ws://127.0.0.1:8082", "WebSocket RPC server")
 options.offer_host("kv", "kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003", "Raft cluster (all its nodes)")
+offer_further_hosts(globals())
 
 
 class MixedEnvelope(envelope.Echo):

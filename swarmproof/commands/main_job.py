@@ -42,26 +42,25 @@ def _supervise() -> None:
     from swarmproof.load.fleet.startup.launch import Launch
     from swarmproof.load.fleet.startup.run_directory import unused_directory
     from swarmproof.report.text.printer import Printer
-    from swarmproof.running.plan.main_job import SHORTEST_WITH_KILL_S, Job, plan_text
+    from swarmproof.running.plan.main_job import Job, adjusted_plan
     from swarmproof.running.plan.schema import parse_plan
     from swarmproof.running.run import RunRequest, run
 
     job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
     sys.argv[1:] = redact_data(arguments)  # run.json records them
-    text = plan_text(job)
-    plan = parse_plan(text, "the main job")
+    adjusted, file = adjusted_plan(job), Path(job.plan_file)
+    plan = parse_plan(adjusted.text, f"{file} with the given options", file.parent)
     launch = Launch(**job.launch, arguments=[*job.classes, *arguments])
-    launch.check(web=job.web, workers=job.processes)
+    launch.check(web=job.web, workers=plan.load.workers)
     printer = Printer(quiet=False)
-    if not job.controls_cluster:
-        printer.warn("no fault is injected: the job only kills the leader of a cluster that it has started")
-    elif not plan.fault:
-        printer.warn(f"no fault is injected: a failover needs a run time of at least {SHORTEST_WITH_KILL_S:g} s")
-    if job.run_time_s is None and not job.web:
+    for warning in (*adjusted.warnings, *plan.warnings):
+        printer.warn(warning)
+    if plan.load.run_time is None and not job.web:
         printer.say("no run time (-t) is given: press Ctrl-C to end the load and get the verdict")
     directory = unused_directory(Path(job.run_dir)) if job.run_dir else None
     root = directory.path.parent if directory else RUNS
-    sys.exit(run(RunRequest(NAME, plan, text, root, web=job.web, launch=launch, directory=directory)))
+    beside = plan.folder_from(file.parent)
+    sys.exit(run(RunRequest(NAME, plan, adjusted.text, root, beside, job.web, launch=launch, directory=directory)))
 
 
 def _user_errors() -> Errors:

@@ -100,7 +100,7 @@ def choose_hosts(resolved: ResolvedPlan, targets: Sequence[Target]) -> dict[str,
     host = load.host and expand(load.host, {target.name: target for target in targets})
     if not is_built_in(scenario):
         return hosts_for_own(scenario, targets, host, load.options, defines=lambda: resolved.defines)
-    hosts = hosts_for(scenario.stem, targets, host, load.options)
+    hosts = hosts_for(scenario.stem, targets, host, load.options, defines=lambda: resolved.defines)
     if scenario.stem in SCHEME_OF_SCENARIO and _leaves_scheme_open(resolved.plan):
         hosts["host"] = with_scheme(hosts["host"], [SCHEME_OF_SCENARIO[scenario.stem]])
     return hosts

@@ -8,38 +8,32 @@ from pathlib import Path
 
 from swarmproof.core.redaction import redact, remember
 from swarmproof.running.launcher.inspection import LocustfileInfo, inspect_locustfile
+from swarmproof.running.plan.host_options import HOST_OF_SCENARIO, MULTI_TARGET, host_option_for, target_for
 from swarmproof.running.plan.outside import addresses_in
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.references import expand
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.stores.systems import RUNS_ELSEWHERE, SYSTEMS
-
-
-def _kinds_by_scenario() -> tuple[dict[str, tuple[str, ...]], dict[str, dict[str, tuple[str, ...]]]]:
-    single: dict[str, tuple[str, ...]] = {}
-    several: dict[str, dict[str, tuple[str, ...]]] = {}
-    for kind, system in sorted(SYSTEMS.usable().items(), key=lambda item: item[1].rank):
-        for scenario, _, option in (entry.partition(":") for entry in system.scenarios):
-            table, key = (several.setdefault(scenario, {}), option) if option else (single, scenario)
-            table[key] = (*table.get(key, ()), kind)
-    return single, several
-
-
-# By scenario: the kinds of target for its --host, and those for each of its several host options.
-HOST_OF_SCENARIO, MULTI_TARGET = _kinds_by_scenario()
+from swarmproof.targets.stores.systems import RUNS_ELSEWHERE
 
 
 def hosts_for(
-    scenario: str, targets: Sequence[Target], given: str | None, options: Mapping[str, object] | None = None
+    scenario: str,
+    targets: Sequence[Target],
+    given: str | None,
+    options: Mapping[str, object] | None = None,
+    *,
+    defines: Callable[[], LocustfileInfo] | None = None,
 ) -> dict[str, str]:
     """The address options for a built-in scenario, by name. `given` and `options` are those of the plan's [load].
 
+    `defines` returns what the scenario defines, for the classes that the user has added to it.
     Raises TargetError if the scenario has no target, or does not take a `host`.
     """
     targets = _with_address(targets)
     if scenario in MULTI_TARGET:
-        return _hosts_of_each(scenario, targets, given, options or {})
+        hosts = _hosts_of_each(scenario, targets, given, options or {})
+        return hosts | (_further_hosts(targets, hosts, options or {}, defines) if defines else {})
     if given is not None:
         return {"host": given}
     wanted = HOST_OF_SCENARIO.get(scenario, ())
@@ -67,7 +61,7 @@ def hosts_for_own(
     if table := MULTI_TARGET.get(locustfile.stem):
         defined = (defines() if defines else inspect_locustfile([locustfile])).options
         if all(f"--{option}" in defined for option in table):
-            return hosts_for(locustfile.stem, targets, given, options)
+            return hosts_for(locustfile.stem, targets, given, options, defines=defines)
     if given is not None:
         return {"host": given}
     every, targets = targets, _with_address(targets)
@@ -126,12 +120,27 @@ def _hosts_of_each(
             f"({', '.join(table)}), such as options = {{ {example} }}"
         )
     written = {name.replace("_", "-") for name in options}
-    chosen = {option: _first(kinds, targets) for option, kinds in table.items() if option not in written}
-    missing = [table[option] for option, target in chosen.items() if target is None]
+    kinds = {target.name: target.kind for target in targets}
+    chosen = {option: target_for(scenario, option, kinds) for option in table if option not in written}
+    missing = [table[option] for option, name in chosen.items() if name is None]
     if missing:
         names = ", ".join(" or ".join(kinds) for kinds in missing)
         raise TargetError(f"the scenario {scenario} needs a [[target]] of each kind; missing: {names}")
-    return {option: target.address for option, target in chosen.items() if target is not None}
+    addresses = {target.name: target.address for target in targets}
+    return {option: addresses[name] for option, name in chosen.items() if name is not None}
+
+
+def _further_hosts(
+    targets: Sequence[Target],
+    hosts: Mapping[str, str],
+    options: Mapping[str, object],
+    defines: Callable[[], LocustfileInfo],
+) -> dict[str, str]:
+    """The addresses of the other targets, where a class asks for them. Only such a target costs an import."""
+    taken = {name.replace("_", "-") for name in (*hosts, *options)}
+    others = [target for target in targets if target.address not in (*hosts.values(), *options.values())]
+    offers = {host_option_for(target.name).replace("_", "-"): target.address for target in others}
+    return {name: address for name, address in offers.items() if name not in taken and f"--{name}" in defines().options}
 
 
 def _with_address(targets: Sequence[Target]) -> list[Target]:

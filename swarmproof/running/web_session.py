@@ -16,8 +16,7 @@ from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.junit_file import WorstTest
 from swarmproof.running.live import LiveProgress
 from swarmproof.running.performance_report import print_performance_report
-from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.main_job import leader_kills
+from swarmproof.running.plan.main_job import has_room_for
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.session import LOOK_AGAIN_S, Session
@@ -108,15 +107,17 @@ class WebSession(Session):
     @property
     def _fits_schedule(self) -> bool:
         """Whether the faults depend on the run time, as the main job's kill of the leader does."""
-        return self._request.launch.is_main_job and bool(self._supervisor.clusters)
+        return any(fault.follows_run_time for fault in self._request.plan.fault)
 
     def _fitted(self, run_time_s: float | None) -> tuple[Plan, list[ScheduledFault]]:
-        faults = [FaultTable.model_validate(table) for table in leader_kills(run_time_s)]
+        faults = [fault.fitted(run_time_s) for fault in self._request.plan.fault]
+        if self._request.launch.is_main_job:
+            faults = [fault for fault in faults if has_room_for(fault, run_time_s)]
         plan = self._plan.model_copy(update={"fault": faults})
         return plan, build_schedule(plan.faults(), plan.seed, run_time_s)
 
     def _fit_schedule(self, run: RunDirectory) -> None:
-        """Schedule the main job's kill of the leader for the run time that was entered in the start form."""
+        """Schedule the faults for the run time that was entered in the start form."""
         self._plan, self._schedule = self._fitted(read_run_info(run).load.run_time_s or None)
         facts = facts_at_start(self._request.name, self._plan, "", self._schedule, self._supervisor.targets)
         info = RunInfo.from_json(facts)

@@ -62,7 +62,7 @@ def test_the_only_name_at_the_top_is_swarmproof(installed: Path) -> None:
     for room in ("users", "servers", "locustfiles"):
         assert modules(installed / "swarmproof" / room) == modules(ROOT / room)
     assert modules(ROOT / "swarmproof") - modules(installed / "swarmproof") == set()
-    assert (installed / "swarmproof/running/plans/demo.toml").is_file()
+    assert (installed / "swarmproof/locustfiles/main.toml").is_file()
     for pattern in ("*.[ch]", "*.template", "*.toml", "*.html", "*.css", "*.js"):
         files = [path.relative_to(ROOT) for path in (ROOT / "swarmproof").rglob(pattern)]
         assert [file for file in files if not (installed / file).is_file()] == []

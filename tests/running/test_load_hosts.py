@@ -10,12 +10,15 @@ import pytest
 
 from swarmproof.load import options
 from swarmproof.running.launcher.locust_process import find_scenario
-from swarmproof.running.load_hosts import MULTI_TARGET, hosts_for, hosts_for_own, refuse_unrouted_host
+from swarmproof.running.load_hosts import hosts_for, hosts_for_own, refuse_unrouted_host
+from swarmproof.running.plan.host_options import MULTI_TARGET
 from swarmproof.targets.runtime.errors import TargetError
 
 
 def target(kind: str, address: str) -> Any:
-    return SimpleNamespace(kind=kind, address=address, members=(), capabilities=(), default_host=lambda: address)
+    return SimpleNamespace(
+        name=kind, kind=kind, address=address, members=(), capabilities=(), default_host=lambda: address
+    )
 
 
 ENVELOPE = target("envelope", "tcp://127.0.0.1:19001")

@@ -37,6 +37,19 @@ def default_links(kind: str, nodes: int) -> str:
     return "peers" if has_peers and kind not in systems.kinds_with(systems.CLIENT_LINKS_FIRST) else "clients"
 
 
+def leader_kills(run_time_s: float | None) -> list[dict[str, str]]:
+    """The main job's `[[fault]]` tables for a test of this length."""
+    from swarmproof.running.plan.main_job import has_room_for
+    from swarmproof.running.plan.schema import load_plan
+
+    faults = [fault.fitted(run_time_s) for fault in load_plan("main")[1].fault if has_room_for(fault, run_time_s)]
+    return [
+        {"kind": kill.kind, "target": kill.target, "at": f"{kill.at or 0:.1f}s"}
+        | {"restart_after": f"{kill.restart_after or 0:.1f}s"}
+        for kill in faults
+    ]
+
+
 def __getattr__(name: str) -> tuple[str, ...]:
     """The released lists of kinds and options."""
     if name == "FAULT_OPTIONS":

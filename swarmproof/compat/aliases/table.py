@@ -242,6 +242,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "exit_codes",
         "EXIT_HARNESS EXIT_INTERRUPTED EXIT_INVALID EXIT_TERMINATED EXIT_THRESHOLD EXIT_UNKNOWN EXIT_VALID",
     ),
+    "running.plan.main_job": _in("compat.aliases.faults", "leader_kills"),
     "running.plan.text": {"with_home": "targets.tables"},
     "targets.tables": {**_TABLES, "AnyClusterTable": ":ClusterTable"},
     "running.plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},

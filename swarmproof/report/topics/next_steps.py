@@ -58,7 +58,7 @@ def _has_plan_file(contents: Contents) -> bool:
 def _how_to_get_plan(contents: Contents) -> str:
     source = plan_source(contents.info, contents.run.path)
     if contents.info.way is Way.MAIN_JOB and contents.info.invocation.is_plan_stored:
-        return f": edit this run's, and start `{shell_command(['swarmproof', 'run', source])}`"
+        return ": that of the main job is locustfiles/main.toml"
     if source.endswith(".py") and "," not in source:
         return f", which `{shell_command(['swarmproof', 'new', 'plan', source])}` writes"
     return ""

@@ -93,9 +93,8 @@ def _for_failures(contents: Contents) -> str:
     if not injected(contents) or not (total.failed or total.unknown or after_s):
         return _for_slowdown(contents) or _for_accepted_failures(contents)
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
-    if any(
-        limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") and limit.phase in (None, DURING) for limit in limits
-    ):
+    of_faults = (limit for limit in limits if limit.phase in (None, DURING) and not limit.is_without_faults)
+    if any(limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") for limit in of_faults):
         return _for_slowdown(contents) or _for_accepted_failures(contents)
     caught_up_s = [backlog.caught_up_s or 0.0 for backlog in backlogs_of(contents.stored)]
     if after_s and math.isfinite(limit_s := _MARGIN * max([after_s, *caught_up_s])):

@@ -1,9 +1,20 @@
 """The [[fault]] table of a plan."""
 
+import re
 from difflib import get_close_matches
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final, Literal, NamedTuple, Self
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, field_validator, model_validator
+from pydantic import (
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    ModelWrapValidatorHandler,
+    PrivateAttr,
+    ValidationError,
+    field_validator,
+    model_validator,
+)
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.kinds.commands import COMMAND
@@ -19,8 +30,25 @@ FAULT_OPTIONS: Final = (
     *("names", "jump", "drift", "command", "check", "heal"),
 )
 
+#: A share of the run time refers to this length if the load has none.
+NOMINAL_RUN_TIME_S: Final = 25.0
+_SHARE: Final = re.compile(r"\s*([0-9]{1,2}(?:\.[0-9]{1,6})?)\s*%\s*")
+
 # A released name.
 Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value)]
+
+
+class _Relative(NamedTuple):
+    """A time that is a share of the run time, and the fault's length as it was written."""
+
+    share: float
+    restart_after_s: float | None
+    for_s: float | None
+
+
+def _share_in(at: object) -> float | None:
+    found = _SHARE.fullmatch(at) if isinstance(at, str) else None
+    return float(found[1]) / 100 if found else None
 
 
 class FaultTable(BaseModel):
@@ -33,7 +61,7 @@ class FaultTable(BaseModel):
     target: str
     """`leader`, `follower`, `node N`, `majority`, `all` or a name; also `leader of NAME` and `random of NAME`."""
     at: Duration | None = None
-    """When to inject it, counted from the start of the load."""
+    """When to inject it, after the start of the load; or [a share of the run time](faults.md#targets-and-timing)."""
     every: Annotated[tuple[float, float], BeforeValidator(parse_period_s)] | None = None
     """The interval at which it repeats, such as `"20s ± 2s"`."""
     restart_after: Duration | None = None
@@ -50,6 +78,32 @@ class FaultTable(BaseModel):
     """For `link`: the toxics to apply, such as `"latency=50ms±10ms"`."""
     links: Literal["peers", "clients"] | None = None
     """For `link`: the links between nodes, or those of the clients."""
+
+    _relative: _Relative | None = PrivateAttr(None)
+
+    @property
+    def follows_run_time(self) -> bool:
+        """Whether `at` was written as a share, such as "40%"."""
+        return self._relative is not None
+
+    def fitted(self, run_time_s: float | None) -> Self:
+        """Return the fault as it is injected into a load of this length. In a short load, it is shorter too."""
+        if self._relative is None:
+            return self
+        length_s = run_time_s or NOMINAL_RUN_TIME_S
+        scale = min(1.0, length_s / NOMINAL_RUN_TIME_S)
+        lengths = {"restart_after": self._relative.restart_after_s, "for_": self._relative.for_s}
+        times = {key: round(seconds * scale, 3) for key, seconds in lengths.items() if seconds is not None}
+        return self.model_copy(update=times | {"at": round(self._relative.share * length_s, 3)})
+
+    @model_validator(mode="wrap")
+    @classmethod
+    def _with_share(cls, table: object, validate: ModelWrapValidatorHandler[Self]) -> Self:
+        if not isinstance(table, dict) or (share := _share_in(table.get("at"))) is None:
+            return validate(table)
+        fault = validate(table | {"at": f"{share * NOMINAL_RUN_TIME_S:.3f}s"})
+        fault._relative = _Relative(share, fault.restart_after, fault.for_)
+        return fault
 
     @classmethod
     def from_spec(cls, spec: FaultSpec) -> "FaultTable":

@@ -1,33 +1,37 @@
-"""The plan of the main job, derived from the options of a plain `locust` command."""
+"""The plan of the main job: `locustfiles/main.toml`, as adjusted by a plain `locust` command or for the demo."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from pathlib import Path
 from typing import Any, Final
 
+from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.protocols.host import BadHost, parse_host
-from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.running.plan.built_in import MAIN_PLAN
+from swarmproof.running.plan.errors import PlanError
+from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.running.plan.host_options import MULTI_TARGET, host_option_for, target_for
+from swarmproof.running.plan.redacted import read_values
+from swarmproof.running.plan.schema import Plan, parse_plan
+from swarmproof.running.plan.text import read_plan_text
+from swarmproof.running.plan.toml import format_plan
 from swarmproof.targets.runtime.agent.folder import has_agent
 
-#: The reference server behind each host option of the scenario `mixed`.
-TARGET_OF_OPTION: Final = {
-    "envelope_host": "envelope",
-    "f00d_host": "f00d",
-    "echo_host": "websocket_echo",
-    "rpc_host": "websocket_rpc",
-    "kv_host": "raft",
-}
-#: A test without a run time has no middle.
-KILL_WITHOUT_RUN_TIME_S: Final = 10.0
+Values = dict[str, Any]
+
+SCENARIO: Final = "mixed"
 #: A shorter test has no room for load, an election and the recovery.
 SHORTEST_WITH_KILL_S: Final = 5.0
-RESTART_AFTER_S: Final = 2.0
+#: The keys of [load] that are replaced by an option of another name.
+_REPLACED_BY: Final = {"stage": "rate"}
 
 
 @dataclass(frozen=True)
 class Job:
-    """What the command asked for."""
+    """What the command asked for. None leaves a value to the plan."""
 
-    #: The host option of each user class that runs, and its address; None starts the reference server.
+    #: The host option of each user class that runs, and its address; None starts the plan's server.
     hosts: dict[str, str | None]
     #: User classes to add to the command's arguments.
     classes: list[str] = field(default_factory=list)
@@ -38,11 +42,22 @@ class Job:
     web: bool = False
     run_dir: str = ""
     launch: dict[str, Any] = field(default_factory=dict)
+    plan_file: str = str(MAIN_PLAN)
+    #: The host options of all user classes, including those that the user has added.
+    host_options: list[str] = field(default_factory=list)
+    #: The long options on the command line, such as `rate`. They replace the plan's keys of those names.
+    typed: list[str] = field(default_factory=list)
 
     @cached_property
     def controlled(self) -> dict[str, str | None]:
         """The `hosts` that become targets: those that the job starts, and those whose servers all run under agents."""
         return {option: address for option, address in self.hosts.items() if address is None or _has_agents(address)}
+
+    @property
+    def idle(self) -> list[str]:
+        """The host options that no running class uses."""
+        known = (*map(key_of, MULTI_TARGET[SCENARIO]), *self.host_options)
+        return [option for option in dict.fromkeys(known) if option not in self.hosts]
 
     @property
     def controls_cluster(self) -> bool:
@@ -56,46 +71,114 @@ def _has_agents(address: str) -> bool:
         return False
 
 
-def leader_kills(run_time_s: float | None) -> list[dict[str, str]]:
-    """The `[[fault]]` tables for a test of this length. More than half of it remains for the recovery."""
-    if run_time_s is None:
-        at_s, restart_s = KILL_WITHOUT_RUN_TIME_S, RESTART_AFTER_S
-    elif run_time_s < SHORTEST_WITH_KILL_S:
-        return []
-    else:
-        at_s, restart_s = run_time_s * 0.4, min(RESTART_AFTER_S, run_time_s / 10)
-    return [{"kind": "kill", "target": "leader", "at": f"{at_s:.1f}s", "restart_after": f"{restart_s:.1f}s"}]
+@dataclass(frozen=True)
+class AdjustedPlan:
+    """The text of the plan that a job runs, and a warning for each part of the file that has no effect."""
+
+    text: str
+    warnings: Sequence[str]
 
 
 def plan_text(job: Job) -> str:
-    """The plan as TOML, as it is stored with the run. Only a cluster that the job controls gets a fault."""
-    faults = leader_kills(job.run_time_s) if job.controls_cluster else []
-    title = "The main job: " + ("load, a kill of the Raft leader, and a verdict" if faults else "load and a verdict")
-    load = {
-        "locustfile": "mixed",
+    """The plan as TOML, as it is stored with the run. Raises PlanError."""
+    return adjusted_plan(job).text
+
+
+def adjusted_plan(job: Job) -> AdjustedPlan:
+    """Read the job's plan file, and apply the options to it. Raises PlanError, with the line of the file."""
+    file = Path(job.plan_file)
+    text = read_plan_text(file)
+    plan, values = parse_plan(text, str(file), file.parent), read_values(text, str(file), file.parent)
+    if plan.load.locustfile != SCENARIO:
+        raise PlanError(
+            f'{file}: plain `locust` runs the classes of mixed.py, so it needs locustfile = "{SCENARIO}"; '
+            "add your classes there, or use `swarmproof run` for this plan"
+        )
+    servers = _servers_of(job, plan)
+    left_out = {name for option, name in servers.items() if option not in job.controlled}
+    addresses = {servers[option]: address for option, address in job.controlled.items() if option in servers}
+    values["target"] = [
+        _adjusted_target(table, addresses.get(name), web=job.web)
+        for table in values.get("target", ())
+        if (name := table.get("name") or table["kind"]) not in left_out
+    ]
+    values["load"] = _adjusted_load(values["load"], job)
+    values["fault"], warnings = _adjusted_faults(values.get("fault", []), plan, job, left_out)
+    if plan.fault and not values["fault"]:
+        values["title"] = "The main job: load and a verdict"
+    adjusted = format_plan({key: value for key, value in values.items() if value != []})
+    return AdjustedPlan(adjusted, [*warnings, *_unloaded_targets(plan, servers)])
+
+
+def _servers_of(job: Job, plan: Plan) -> dict[str, str]:
+    """Return the name of the target behind each host option. Raises PlanError if a class that runs has no server."""
+    kinds = {table.name or table.kind: table.kind for table in plan.target}
+    in_plan = set(map(key_of, plan.load.options))
+    options = [option for option in (*job.hosts, *job.idle) if option not in in_plan]
+    found = {option: target_for(SCENARIO, option, kinds) for option in options}
+    for option, name in found.items():
+        if name is None and option in job.hosts and job.hosts[option] is None:
+            raise PlanError(
+                f"{job.plan_file} has no [[target]] for the class with host_option = {option!r}; add one named "
+                f'"{option.removesuffix("_host")}", or give the address with --{option.replace("_", "-")}'
+            )
+    return {option: name for option, name in found.items() if name}
+
+
+def _unloaded_targets(plan: Plan, servers: Mapping[str, str]) -> list[str]:
+    graph = plan.services.graph
+    used = {*servers.values(), *(name for needed in graph.dependencies.values() for name in needed)}
+    used |= {graph.owner(one) for text in plan.load.env.values() for one in graph.references(text, ("load",))}
+    names = (table.name or table.kind for table in plan.target)
+    return [
+        f'no user class loads the target {name}; give one in mixed.py host_option = "{host_option_for(name)}"'
+        for name in names
+        if name not in used
+    ]
+
+
+def _adjusted_target(table: Values, address: str | None, *, web: bool) -> Values:
+    """`address` is that of the same server under an agent, which then replaces the one that the plan would start."""
+    adjusted = table | ({"attach": address} if address else {})
+    if table["kind"] == "raft" and address:
+        adjusted["nodes"] = len(parse_host(address).addresses)
+    if table["kind"] == "raft" and web:
+        # For the Partition button. The proxy needs no privileges, but it costs time, so a headless job has none.
+        adjusted.setdefault("links", "peers")
+    return adjusted
+
+
+def _adjusted_load(load: Values, job: Job) -> Values:
+    given = {
         "users": job.users,
         "spawn_rate": job.spawn_rate,
         "run_time": job.run_time_s and f"{job.run_time_s}s",
-        "workers": job.processes,
+        "workers": job.processes or None,
     }
-    tables = [
-        *(_target(TARGET_OF_OPTION[option], address, web=job.web) for option, address in job.controlled.items()),
-        _table("[load]", load),
-        _table("[load.options]", {option: job.hosts.get(option, "") for option in TARGET_OF_OPTION}),
-        *(_table("[[fault]]", fault) for fault in faults),
-    ]
-    return "\n".join([f"title = {toml_text(title)}\n", *tables])
+    options = {name: value for name, value in load.get("options", {}).items() if key_of(name) not in job.typed}
+    options |= dict.fromkeys(job.idle, "")
+    options |= {option: address for option, address in job.hosts.items() if address is not None}
+    kept = {key: value for key, value in load.items() if _REPLACED_BY.get(key, key) not in job.typed}
+    return kept | {key: value for key, value in given.items() if value is not None} | {"options": options}
 
 
-def _target(kind: str, address: str | None, *, web: bool) -> str:
-    values: dict[str, Any] = {"kind": kind, "attach": address}
-    if kind == "raft":
-        values["nodes"] = len(parse_host(address).addresses) if address else None
-        # For the Partition button. The proxy needs no privileges, but it costs time, so a headless job has none.
-        values["links"] = "peers" if web else None
-    return _table("[[target]]", values)
+def _adjusted_faults(tables: list[Values], plan: Plan, job: Job, left_out: set[str]) -> tuple[list[Values], list[str]]:
+    """Return the faults that the job can inject, and a warning for each of the others."""
+    run_time_s = job.run_time_s or plan.load.run_time
+    kept, warnings = [], []
+    for table, fault, resolved in zip(tables, plan.fault, plan.resolved_faults(), strict=True):
+        if any(map(resolved.affects, left_out)):
+            warnings.append(f"the fault `{resolved.spec.what}` is not injected: the job does not start its server")
+        elif not job.web and not has_room_for(fault, run_time_s):  # the start form can change the run time
+            warnings.append(
+                f"the fault `{resolved.spec.what}` is not injected: it needs a run time of at least "
+                f"{SHORTEST_WITH_KILL_S:g} s"
+            )
+        else:
+            kept.append(table)
+    return kept, warnings
 
 
-def _table(header: str, values: dict[str, Any]) -> str:
-    written = {key: toml_text(value) if isinstance(value, str) else value for key, value in values.items()}
-    return "".join([f"{header}\n", *(f"{key} = {value}\n" for key, value in written.items() if value is not None)])
+def has_room_for(fault: FaultTable, run_time_s: float | None) -> bool:
+    """Whether the main job injects a fault. One with a fixed time is always due, so that a run cannot pass without."""
+    return not fault.follows_run_time or run_time_s is None or run_time_s >= SHORTEST_WITH_KILL_S

@@ -77,8 +77,8 @@ def override(plan: Plan, given: Overrides) -> Plan:
             *plan.tolerate,
             *(str(parsed("--tolerate ", parse_tolerance, one)) for one in given.tolerate),
         ]
-    if given.faults:
-        changes["fault"] = [*plan.fault, *(_fault(text) for text in given.faults)]
+    fitted = [fault.fitted(changes["load"].run_time) for fault in plan.fault]
+    changes["fault"] = [*fitted, *(_fault(text) for text in given.faults or ())]
     if changes["load"].needs_class_rate and plan.load.is_built_in and not plan.load.classes:
         raise PlanError("arrivals apply to open-loop load; give it a rate with --rate")
     changed = plan.model_copy(update=changes)

@@ -5,7 +5,6 @@ import os
 import re
 from collections import ChainMap
 from collections.abc import Mapping, Sequence
-from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, Literal, cast
 
@@ -31,6 +30,8 @@ from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknow
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
+from swarmproof.running.plan.built_in import DEMO, MAIN_PLAN, demo_text, plan_files
+from swarmproof.running.plan.built_in import built_in_plans as built_in_plans  # noqa: PLC0414  (a released name)
 from swarmproof.running.plan.errors import PlacedError, PlanError, refuse_booleans_as_numbers, sentence_for
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
@@ -41,10 +42,9 @@ from swarmproof.running.plan.text import read_plan_text
 from swarmproof.running.plan.variables import Expansion
 from swarmproof.targets.references import Reference
 from swarmproof.targets.runtime.guard import needs_privileges
-from swarmproof.targets.stores.systems import RUNS_ELSEWHERE, SYSTEMS
+from swarmproof.targets.stores.systems import RUNS_ELSEWHERE
 from swarmproof.targets.tables import STRICT, TABLES, PathText, Port, TargetTable
 
-BUILT_IN_PACKAGE = "swarmproof.running.plans"
 SUFFIX = ".toml"
 _SCENARIOS_WITH_HISTORY = ("mixed", "raft_kv", "store_kv")
 
@@ -186,6 +186,7 @@ class Plan(BaseModel):
                 table.read_files(folder)
             except ValueError as error:
                 raise PlacedError(str(error), ("target", number, "files")) from error
+        self.fault[:] = [fault.fitted(self.load.run_time) for fault in self.fault]
         self.target.extend([part for table in self.target for part in table.parts() if part not in self.target])
         names = [target.name or target.kind for target in self.target]
         for name in names:
@@ -322,26 +323,6 @@ _MODELS: Mapping[str, type[BaseModel]] = ChainMap(
 TARGET_KINDS = tuple(TABLES)
 
 
-def plan_files() -> dict[str, Path]:
-    """The plans that can be run by name: those of each system and workload, and those that span several."""
-    folders = [
-        *(system.plans for system in SYSTEMS.usable().values()),
-        *(workload.plans for workload in installed().values()),
-        Path(str(resources.files(BUILT_IN_PACKAGE))),
-    ]
-    found = {path.stem: path for folder in dict.fromkeys(folders) if folder for path in folder.glob(f"*{SUFFIX}")}
-    return dict(sorted(found.items()))
-
-
-def built_in_plans() -> dict[str, str]:
-    """Name -> title of the plans that can be run by name."""
-    found: dict[str, str] = {}
-    for name, path in plan_files().items():
-        title = re.search(r'^title\s*=\s*"(.*)"', path.read_text("utf-8"), re.MULTILINE)
-        found[name] = title[1] if title else ""
-    return found
-
-
 def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
     """A built-in plan by name or a TOML file by path: its short name, the plan, its text. Errors: PlanError.
 
@@ -350,8 +331,7 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
     path = Path(name_or_path)
     built_in = plan_files()
     if name_or_path in built_in and not path.is_file():
-        text = built_in[name_or_path].read_text("utf-8")
-        return name_or_path, parse_plan(text, f"plan {name_or_path}", built_in[name_or_path].parent), text
+        return name_or_path, *_load_built_in(name_or_path, built_in[name_or_path])
     if not path.is_file():
         if path.suffix == LOCUSTFILE_SUFFIX:
             raise PlanError(f"there is no locustfile {name_or_path}")
@@ -372,6 +352,15 @@ def load_plan(name_or_path: str) -> tuple[str, Plan, str]:
         )
     text = text_for_locustfile(path.name) if path.suffix == LOCUSTFILE_SUFFIX else read_plan_text(path)
     return path.stem, parse_plan(text, str(path), path.parent), text
+
+
+def _load_built_in(name: str, file: Path) -> tuple[Plan, str]:
+    text = read_plan_text(file)
+    plan = parse_plan(text, str(file) if file == MAIN_PLAN else f"plan {name}", file.parent)
+    if name == DEMO:
+        text = demo_text(text, plan.fault, plan.load.run_time)
+        plan = parse_plan(text, f"plan {name}", file.parent)
+    return plan, text
 
 
 def parse_plan(text: str, where: str, folder: Path | None = None) -> Plan:

@@ -26,7 +26,7 @@ def test_a_kill_that_a_short_run_never_reaches_and_the_limit_that_needs_it_are_n
 
 def test_a_planned_strike_after_the_end_leaves_the_verdict_open() -> None:
     (late,) = warnings_of("demo", run_time="12s")
-    assert all(part in late for part in ("1 of its 2", "19 s", "12 s", "unknown"))
+    assert all(part in late for part in ("1 of its 2", "13.8 s", "12 s", "unknown"))
 
 
 def test_a_limit_of_a_phase_needs_a_fault() -> None:

@@ -19,7 +19,7 @@ HOST = "tcp://127.0.0.1:7000"
 
 
 def test_no_built_in_plan_keeps_its_server_or_faults(capsys):
-    for name in plan_files().keys() - {"demo"}:
+    for name in plan_files().keys() - {"demo", "main"}:
         opened = open_plan(name)
         before, after = opened[1], for_host(name, opened, HOST)[1]
         assert (after.target, after.fault) == ([], [])

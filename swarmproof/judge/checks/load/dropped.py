@@ -52,5 +52,6 @@ def _cleared_outages(case: Case) -> Iterator[tuple[float, float]]:
 
 def _limits_requests(case: Case) -> bool:
     """Whether a threshold might have been missed if the dropped arrivals had been sent."""
-    limits = stored_limits(case.info.all_thresholds)
-    return any(isinstance(limit, Limit) and limit.metric not in (RECOVERY, MEMORY) for limit in limits)
+    limits = (limit for limit in stored_limits(case.info.all_thresholds) if isinstance(limit, Limit))
+    # A fault causes these drops, so a limit on the classes without one is not about them.
+    return any(limit.metric not in (RECOVERY, MEMORY) and not limit.is_without_faults for limit in limits)

@@ -2,6 +2,7 @@
 
     p99{envelope echo} < 5ms                     the whole run
     p99{kv append} during faults < 500ms         before | during | after faults: a phase of the run
+    fail_ratio without faults <= 0               each user class that no fault could reach
     fail_ratio over 10s < 1%                     every sliding window of ten seconds; the worst one counts
     fail_ratio over 10s < 5% abort               and end the run as soon as it is missed
     mean{tokens per second} > 20                 a metric or group, in place of a request name
@@ -56,7 +57,10 @@ SUBJECT: Final = (
     r"\s*(?P<metric>[a-z_]+[0-9.]*)\s*"
     rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:p[0-9.]+|{'|'.join(METRICS)})\s*\{{).)*)\}})?"
 )
-_LEFT = re.compile(rf"{SUBJECT}(?:\s+(?P<phase>before|during|after)\s+faults)?(?:\s+over\s+(?P<window>[^{{}}]+))?\s*")
+_LEFT = re.compile(
+    rf"{SUBJECT}(?:\s+(?:(?P<phase>before|during|after)|(?P<without>without))\s+faults)?"
+    r"(?:\s+over\s+(?P<window>[^{}]+))?\s*"
+)
 _RIGHT = re.compile(r"\s*(?P<sign>[<>]=?)\s*(?P<amount>[-+0-9.].*?)(?P<abort>\s+abort)?\s*")
 _AMOUNT = re.compile(r"(?P<number>-?[0-9.]+(?:e[-+]?[0-9]{1,2})?)\s*(?P<unit>us|ms|s|min|%|/s)?")
 _WHOLE = re.compile(r"\s*(\S.*?)\s*([<>]=?)\s*([^<>\s][^<>]*?)\s*", re.DOTALL)
@@ -92,6 +96,8 @@ class Limit:
     value: float
     unit: str | None
     aborts: bool
+    #: Whether it applies to each user class that no fault could reach, and to no other request.
+    is_without_faults: bool = False
 
     @property
     def needs_a_fault(self) -> bool:
@@ -254,11 +260,18 @@ def parse(left: str, right: str) -> Limit:
         raise ThresholdError(f"{metric} applies to the whole run: it has no phase or window, and cannot abort")
     if aborts and phase:
         raise ThresholdError(f"{left}: a phase is evaluated after the run, so it cannot abort the run")
+    is_without_faults = bool(subject["without"])
+    if is_without_faults and (operation or aborts or metric not in RATIOS):
+        raise ThresholdError(
+            f"{left}: `without faults` is for a ratio without a name, and cannot abort; "
+            "write it like 'fail_ratio without faults <= 0%'"
+        )
     value, unit = _amount(bound["amount"], left, metric)
     if value < 0 and (metric in NOT_TIMES or not operation):
         raise ThresholdError(f'cannot read the limit "{right}" of {left}: only that of a metric can be negative')
     window_s = _window_s(subject["window"], left) if subject["window"] else None
-    return Limit(left, right.strip(), metric, operation, phase, window_s, bound["sign"], value, unit, aborts)
+    sign = bound["sign"]
+    return Limit(left, right.strip(), metric, operation, phase, window_s, sign, value, unit, aborts, is_without_faults)
 
 
 def _amount(text: str, left: str, metric: str) -> tuple[float, str | None]:

@@ -29,6 +29,7 @@ from swarmproof.judge.checks.performance.measuring import Samples, why_inapplica
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
 from swarmproof.judge.checks.performance.unrecorded_calls import why_no_reply_was_timed, why_refused_calls_may_miss
+from swarmproof.judge.checks.performance.without_faults import limits_by_class, result_without_faults
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, lasting, plural
@@ -61,6 +62,8 @@ def assess(case: "Case") -> Assessment:
             results.append((f"{left.strip()} {right}", Result(None, False, Message(str(limit)))))
         elif _was_stopped_before_its_fault(case, limit):
             skipped.append(f"threshold {limit.left}: the run was stopped before any fault")
+        elif limit.is_without_faults and case.latency and not limits_by_class(case, limit):
+            skipped.append(f"threshold {limit.left}: no class sent requests without a fault or a tolerance")
         else:
             result = _result_of(case, limit)
             if throttled and result.holds:
@@ -145,11 +148,11 @@ def _on_requests(case: "Case") -> list[Limit]:
 
 
 def _failure_limits(case: "Case") -> list[Limit]:
-    return [
-        limit
-        for limit in limits.stored_limits(case.info.all_thresholds)
-        if isinstance(limit, Limit) and limit.metric == "fail_ratio" and limit.phase is None
-    ]
+    found: list[Limit] = []
+    for limit in limits.stored_limits(case.info.all_thresholds):
+        if isinstance(limit, Limit) and limit.metric == "fail_ratio" and limit.phase is None:
+            found += limits_by_class(case, limit).values() if limit.is_without_faults else [limit]
+    return found
 
 
 def _names_of(case: "Case", chosen: Iterable[Limit]) -> set[str | None]:
@@ -172,6 +175,8 @@ def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, s
 def _result_of(case: "Case", limit: Limit) -> Result:
     if limit.metric == MEMORY:
         return evaluate_memory(case, limit)
+    if limit.is_without_faults:
+        return result_without_faults(case, limit, partial(_result_of, case))
     if limit.metric == RECOVERY:
         from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery  # a load does not need it
 

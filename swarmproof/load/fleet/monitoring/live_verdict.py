@@ -174,7 +174,7 @@ def _worst_reading(live: Live, limit: Limit) -> _Reading | None:
         return None
     store = live.store.measured()
     seconds = store.seconds() or range(*store.metrics.extent or (0, 0))
-    if limit.phase is not None or len(seconds) < 2:
+    if limit.phase is not None or limit.is_without_faults or len(seconds) < 2:
         return None
     end_s, span = seconds[-1], store.span()
     if live.is_loading:  # a silence after the last sample is part of it

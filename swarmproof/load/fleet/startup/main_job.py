@@ -8,12 +8,15 @@ import json
 import os
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_parser, get_parser
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.startup.launch import is_planned
+from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.host_options import host_option_of
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -24,15 +27,20 @@ from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 SUPERVISOR: Final = "swarmproof.commands.main_job"
 
 
-def hand_over_to_supervisor(users: Sequence[Any]) -> None:
-    """Call it at the end of the locustfile. Returns only in a process that does not command a new test."""
+def hand_over_to_supervisor(users: Sequence[Any], plan_file: Path | None = None) -> None:
+    """Call it at the end of the locustfile. Returns only in a process that does not command a new test.
+
+    If `plan_file` does not exist, the job has the plan that came with the package.
+    """
     if "locust.main" not in sys.modules or asks_for_help(sys.argv, sys.orig_argv):
         return
     _prefer_own_locustfile()
     parser = get_parser()
     # Locust would listen on every interface, and the web UI can kill processes.
     parser.set_defaults(master_bind_host=LOOPBACK, web_host=LOOPBACK, web_port=None, master_bind_port=None)
-    parser.set_defaults(**{user.host_option: None for user in users})
+    parser.set_defaults(**dict.fromkeys(_host_options(users)))
+    if any(word.partition("=")[0] == "--fault" for word in sys.argv):
+        _refuse("plain `locust` has no --fault; add a [[fault]] table to locustfiles/main.toml")
     options = parser.parse_args()
     only_prints = options.list_commands or options.show_task_ratio or options.show_task_ratio_json
     if options.worker or only_prints or is_planned(options):
@@ -41,9 +49,19 @@ def hand_over_to_supervisor(users: Sequence[Any]) -> None:
         require_unix("the main job, which starts servers,")
     except TargetError as error:
         _refuse(str(error))
-    command = own_program(SUPERVISOR, json.dumps(_job(options, users)), *sys.argv[1:])
+    job = _job(options, users) | ({"plan_file": _shortest(plan_file)} if plan_file and plan_file.is_file() else {})
+    command = own_program(SUPERVISOR, json.dumps(job), *sys.argv[1:])
     flush_or_drop(sys.stdout)
     os.execve(command[0], command, os.environ | own_environment())
+
+
+def _shortest(file: Path) -> str:
+    """Messages name the file, so it is relative to the working directory if it lies below that."""
+    return str(file.relative_to(Path.cwd()) if file.is_relative_to(Path.cwd()) else file)
+
+
+def _host_options(users: Sequence[Any]) -> list[str]:
+    return list(dict.fromkeys(filter(None, map(host_option_of, users))))
 
 
 def _prefer_own_locustfile() -> None:
@@ -60,16 +78,18 @@ def _job(options: Any, users: Sequence[Any]) -> dict[str, Any]:
     """The fields of `swarmproof.running.plan.main_job.Job`."""
     _check(options, users)
     chosen = [user for user in users if not options.user_classes or user.__name__ in options.user_classes]
-    hosts = {user.host_option: getattr(options, user.host_option) for user in chosen}
+    hosts = {option: getattr(options, option) for option in _host_options(chosen)}
     classes = []
     if options.host:
         user = _user_for(options.host, chosen)
         if len(options.user_classes) > 1 or any(hosts.values()):
             _refuse("-H is the host of one user class; name several hosts with --kv-host, --envelope-host and so on")
-        hosts = {user.host_option: options.host}
+        hosts = {host_option_of(user): options.host}
         classes = [] if options.user_classes else [user.__name__]
     return {
         "hosts": hosts,
+        "host_options": _host_options(users),
+        "typed": [key_of(word.partition("=")[0]) for word in sys.argv[1:] if word.startswith("--")],
         "classes": classes,
         "users": options.num_users,
         "spawn_rate": options.spawn_rate,
@@ -101,10 +121,11 @@ def _check(options: Any, users: Sequence[Any]) -> None:
 
 
 def _user_for(host: str, users: Sequence[Any]) -> Any:
-    for user in users:
-        if host.partition("://")[0] in user.schemes:
+    schemes_of = {user: getattr(user, "schemes", ()) for user in filter(host_option_of, users)}
+    for user, known in schemes_of.items():
+        if host.partition("://")[0] in known:
             return user
-    schemes = ", ".join(dict.fromkeys(f"{scheme}://" for user in users for scheme in user.schemes))
+    schemes = ", ".join(dict.fromkeys(f"{scheme}://" for known in schemes_of.values() for scheme in known))
     return _refuse(
         f"-H must start with one of {schemes}; for another store use `swarmproof run store -H ADDRESS`, "
         "and for HTTP name your own locustfile with -f"

@@ -182,7 +182,8 @@ def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tupl
             if limit in typed:
                 raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
             notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
-        if not limit.needs_a_fault and limit.metric not in ("rate", *TOTALS, MEMORY) and (limit.is_upper or is_number):
+        depends_on_faults = limit.needs_a_fault or limit.is_without_faults
+        if not depends_on_faults and limit.metric not in ("rate", *TOTALS, MEMORY) and (limit.is_upper or is_number):
             if merged := why_merged(limit.operation):
                 raise PlanError(f"the threshold '{limit}' can never pass: {merged.text}")
             limits.append(limit)

@@ -19,8 +19,6 @@ from swarmproof.load.fleet.distributed.loopback_targets import loopback_ports
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
-from swarmproof.running.plan.main_job import TARGET_OF_OPTION, Job, plan_text
-from swarmproof.running.plan.schema import parse_plan
 from tests.support.processes import ROOT, ServerProcess, wait_until
 from tests.support.real_runs import RealRun, real_run
 
@@ -73,19 +71,6 @@ def assert_ended(processes: list[psutil.Process]) -> None:
 
     assert len(processes) >= 8  # seven servers and Locust
     wait_until(lambda: not any(map(runs, processes)), "every process to end", 30)
-
-
-@pytest.mark.parametrize("run_time_s", [5, 6, 10, 60, 86_400])
-def test_the_leader_is_back_by_the_middle_of_any_run(run_time_s: int) -> None:
-    plan = parse_plan(plan_text(Job(dict.fromkeys(TARGET_OF_OPTION), run_time_s=run_time_s)), "job")
-    (kill,) = plan.faults()
-    assert 2 <= kill.at_s < kill.at_s + kill.heal_after_s <= run_time_s / 2
-    assert len(plan.target) == 5
-
-
-def test_a_cluster_of_the_users_own_is_neither_started_nor_killed() -> None:
-    plan = parse_plan(plan_text(Job({"kv_host": "kv://db:1", "f00d_host": None}, run_time_s=60)), "job")
-    assert ([target.kind for target in plan.target], plan.fault) == (["f00d"], [])
 
 
 def test_loopback_ports_are_found_in_any_address() -> None:
@@ -193,12 +178,6 @@ def test_the_supervisor_does_not_import_locust() -> None:
     nodes = ast.walk(ast.parse(inspect.getsource(main_job)))
     imports = [ast.unparse(node) for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
     subprocess.run([sys.executable, "-c", "\n".join([*imports, "assert 'locust' not in sys.modules"])], check=True)
-
-
-@pytest.mark.parametrize(("web", "links"), [(False, set()), (True, {"peers"})])
-def test_only_the_web_ui_pays_for_a_proxy(web: bool, links: set[str]) -> None:
-    plan = parse_plan(plan_text(Job(dict.fromkeys(TARGET_OF_OPTION), web=web)), "job")
-    assert {kind for table in plan.targets_to_start() for kind in table.link_kinds} == links
 
 
 @pytest.mark.extended
