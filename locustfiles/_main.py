@@ -10,11 +10,10 @@ names this file; the underscore keeps it out of the scenarios of plans, and out 
 
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.main_job import hand_over_to_supervisor
-from swarmproof.load.host_options import user_classes_in
-from swarmproof.locustfiles import mixed
+from swarmproof.load.fleet.startup.main_job import hand_over_to_supervisor, users_in
 
-USERS = user_classes_in(vars(mixed))
+FOLDER = Path(__file__).parent
+USERS = users_in(FOLDER)
 globals().update({user.__name__: user for user in USERS})  # Locust looks for the classes in this module
 
-hand_over_to_supervisor(USERS, Path(__file__).with_name("main.toml"))
+hand_over_to_supervisor(USERS, FOLDER)

@@ -43,6 +43,8 @@ class Job:
     run_dir: str = ""
     launch: dict[str, Any] = field(default_factory=dict)
     plan_file: str = str(MAIN_PLAN)
+    #: The path of mixed.py, if it differs from the one that came with the package.
+    locustfile: str | None = None
     #: The host options of all user classes, including those that the user has added.
     host_options: list[str] = field(default_factory=list)
     #: The long options on the command line, such as `rate`. They replace the plan's keys of those names.
@@ -89,7 +91,7 @@ def adjusted_plan(job: Job) -> AdjustedPlan:
     file = Path(job.plan_file)
     text = read_plan_text(file)
     plan, values = parse_plan(text, str(file), file.parent), read_values(text, str(file), file.parent)
-    if plan.load.locustfile != SCENARIO:
+    if plan.load.locustfile.removesuffix(".py") != SCENARIO:
         raise PlanError(
             f'{file}: plain `locust` runs the classes of mixed.py, so it needs locustfile = "{SCENARIO}"; '
             "add your classes there, or use `swarmproof run` for this plan"
@@ -150,6 +152,7 @@ def _adjusted_target(table: Values, address: str | None, *, web: bool) -> Values
 
 def _adjusted_load(load: Values, job: Job) -> Values:
     given = {
+        "locustfile": job.locustfile or SCENARIO,
         "users": job.users,
         "spawn_rate": job.spawn_rate,
         "run_time": job.run_time_s and f"{job.run_time_s}s",

@@ -8,15 +8,18 @@ import json
 import os
 import sys
 from collections.abc import Sequence
+from importlib import import_module
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_parser, get_parser
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
+from swarmproof.load.fleet.joining.scripts import is_copy_of_scenario
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.plan_options import key_of
-from swarmproof.load.host_options import host_option_of
+from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
+from swarmproof.load.host_options import host_option_of, user_classes_in
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -25,12 +28,27 @@ from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
+_PLAN: Final = "main.toml"
+_USERS: Final = "mixed"
 
 
-def hand_over_to_supervisor(users: Sequence[Any], plan_file: Path | None = None) -> None:
+def users_in(folder: Path) -> tuple[Any, ...]:
+    """Return the user classes of the main job whose locustfile is in this folder."""
+    # Locust has put the locustfile's folder on the import path.
+    module = import_module(_USERS if _has_own_users(folder) else f"{SCENARIOS_PACKAGE}.{_USERS}")
+    return user_classes_in(vars(module))
+
+
+def _has_own_users(folder: Path) -> bool:
+    """Whether mixed.py was edited in a clone, while swarmproof is installed from a wheel."""
+    file = folder / f"{_USERS}.py"
+    return file.is_file() and not is_copy_of_scenario(file)
+
+
+def hand_over_to_supervisor(users: Sequence[Any], folder: Path | None = None) -> None:
     """Call it at the end of the locustfile. Returns only in a process that does not command a new test.
 
-    If `plan_file` does not exist, the job has the plan that came with the package.
+    Unless `folder` has a main.toml, the job has the plan that came with the package.
     """
     if "locust.main" not in sys.modules or asks_for_help(sys.argv, sys.orig_argv):
         return
@@ -49,15 +67,20 @@ def hand_over_to_supervisor(users: Sequence[Any], plan_file: Path | None = None)
         require_unix("the main job, which starts servers,")
     except TargetError as error:
         _refuse(str(error))
-    job = _job(options, users) | ({"plan_file": _shortest(plan_file)} if plan_file and plan_file.is_file() else {})
+    job = _job(options, users) | (_own_files(folder) if folder else {})
     command = own_program(SUPERVISOR, json.dumps(job), *sys.argv[1:])
     flush_or_drop(sys.stdout)
     os.execve(command[0], command, os.environ | own_environment())
 
 
-def _shortest(file: Path) -> str:
-    """Messages name the file, so it is relative to the working directory if it lies below that."""
-    return str(file.relative_to(Path.cwd()) if file.is_relative_to(Path.cwd()) else file)
+def _own_files(folder: Path) -> dict[str, str]:
+    """The fields of the job that name files in this folder."""
+    plan, found = folder / _PLAN, {}
+    if plan.is_file():  # messages name it, so a short path is better
+        found["plan_file"] = str(plan.relative_to(Path.cwd()) if plan.is_relative_to(Path.cwd()) else plan)
+    if _has_own_users(folder):
+        found["locustfile"] = str(folder.absolute() / f"{_USERS}.py")
+    return found
 
 
 def _host_options(users: Sequence[Any]) -> list[str]:

@@ -37,8 +37,7 @@ command = "python3 -m http.server {port} --bind 127.0.0.1"
 
 @pytest.fixture
 def checkout(tmp_path):
-    for name in ("swarmproof", "users", "servers", "locustfiles"):
-        shutil.copytree(ROOT / name, tmp_path / name, symlinks=True)
+    shutil.copytree(ROOT / "locustfiles", tmp_path / "locustfiles")
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     return tmp_path
 
@@ -131,5 +130,6 @@ def test_a_server_that_a_button_kills_may_fail(checkout):
         run.wait_for_heals()
         run.after(240, run.requests)
         result = run.stop()
-    assert result.fields.requests["envelope echo"].failed > 0
+    assert result.fields.requests["envelope connect"].failed > 0
     assert (result.returncode, limit_of(result)["holds"]) == (0, True), result.console
+    assert "MixedEnvelope" not in limit_of(result)["text"]
