@@ -16,7 +16,7 @@ main.toml.
 from locust import between
 
 from swarmproof.load import options
-from swarmproof.load.host_options import offer_further_hosts
+from swarmproof.load.fleet.startup.host_options import offer_further_hosts
 from swarmproof.locustfiles import envelope, f00d, raft_kv, websocket_echo, websocket_rpc
 
 # Mean 5 ms: about 200 requests a second for each user, 4,000 for twenty: a third of what one core can do.

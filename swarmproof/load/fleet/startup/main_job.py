@@ -16,10 +16,10 @@ from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_pars
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.fleet.joining.scripts import is_copy_of_scenario
+from swarmproof.load.fleet.startup.host_options import host_option_of, user_classes_in
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
-from swarmproof.load.host_options import host_option_of, user_classes_in
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop

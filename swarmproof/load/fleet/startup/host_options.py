@@ -9,7 +9,6 @@ from locust.env import Environment
 
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.own_options import add_own_options
-from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.host_forms import with_scheme
 
 
@@ -51,5 +50,6 @@ def _point_stock_users(environment: Environment, **_: Any) -> None:
     """Locust's own user classes know only `host`. A worker has the master's options by the start of a test."""
     for user in environment.user_classes:
         address = getattr(environment.parsed_options, host_option_of(user), "")
-        if address and not issubclass(user, ProtocolUser):
+        reads_option_itself = hasattr(user, "resolved_host_text")
+        if address and not reads_option_itself:
             user.host = address
