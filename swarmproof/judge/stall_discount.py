@@ -36,7 +36,10 @@ REPEAT_WITHOUT_STALLS: Final = "repeat the test; if the load generator stalls ag
 
 
 class StallDiscount:
-    """Removes `stalls` from one series of times. `ended_in(first, stop)` returns the measured ones of these seconds."""
+    """Removes `stalls` from one series of times. `ended_in(first, stop)` returns the measured ones of these seconds.
+
+    `undisturbed_in` replaces it for the seconds without a stall.
+    """
 
     def __init__(
         self,
@@ -44,12 +47,13 @@ class StallDiscount:
         stalls: Sequence[Stall],
         ended_in: Callable[[int, int], Histogram],
         stretches: Sequence[_Stretch],
+        undisturbed_in: Callable[[int, int], Histogram] | None = None,
     ) -> None:
-        self._ended_in = ended_in
+        self._ended_in, self._undisturbed_in = ended_in, undisturbed_in or ended_in
         every = merge([ended_in(*stretch) for stretch in stretches])
         #: By second, the most that its requests can have been delayed.
         self.delays_s = self._delays_s(store, stalls, every.max_us / US_PER_S)
-        others = merge([ended_in(*part) for stretch in stretches for part in self._undisturbed(*stretch)])
+        others = merge([self._undisturbed_in(*part) for stretch in stretches for part in self._undisturbed(*stretch)])
         self.floor_us = int(others.percentile_us(50))
         if every.total and not others.total:
             # If the run has more requests than the stalls can have met, its quickest one met none.
@@ -59,7 +63,7 @@ class StallDiscount:
 
     def times(self, first: int, stop: int) -> Histogram:
         """Return the estimated times of these seconds."""
-        parts = [self._ended_in(*part) for part in self._undisturbed(first, stop)]
+        parts = [self._undisturbed_in(*part) for part in self._undisturbed(first, stop)]
         for at_s in interruptible(filter(self.delays_s.get, range(first, stop))):
             delay_us = round(self.delays_s[at_s] * US_PER_S)
             parts.append(self._ended_in(at_s, at_s + 1).lowered(delay_us, self.floor_us))

@@ -23,6 +23,7 @@ from swarmproof.report.text.closing import summary_lines
 from swarmproof.report.text.console import detail_lines
 from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
+from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
 from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
@@ -44,6 +45,7 @@ def run_markdown(contents: Contents) -> str:
         *(_changes(grid_of(contents.changes)) if contents.changes.has_faults else ()),
         table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
         _left_out(len(names)),
+        inline(lateness_text(store)),
         *_breakdown(contents.breakdown),
         *_elections(contents.elections),
         table(*metric_table(metrics, only_supported=True)),

@@ -19,6 +19,7 @@ from swarmproof.core.listing import name_some, some_clauses
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
+from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME
 from swarmproof.judge.checks.performance.limits import Limit, stored_limits
 from swarmproof.judge.claims import KEYS, LINEARIZABLE
 from swarmproof.judge.kinds import (
@@ -332,7 +333,8 @@ class _Writer:
         if latency.evidence.refused or latency.evidence.idle or load.lost_workers or kinds & _INCOMPLETE:
             return ""  # a finding says what it lacked
         has_sent_all = not (load.all_dropped or kinds & {GENERATOR_TROUBLE, MISSED_ARRIVALS, USER_LIMIT})
-        return keeping_up_text(load, latency, has_sent_all=has_sent_all)
+        steps = {found.next_step for answer in self._answers.values() for found in answer.findings}
+        return keeping_up_text(load, latency, has_sent_all=has_sent_all, has_late_limit=REPEAT_ON_TIME in steps)
 
     def _unchecked_names(self) -> str:
         fields = [field for check in self._stored.checks for field in check.facts.unchecked_fields]

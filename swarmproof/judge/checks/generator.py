@@ -16,6 +16,7 @@ from swarmproof.judge.checks.load.lag import (
     was_bottleneck,
     was_held_up,
 )
+from swarmproof.judge.checks.load.lateness import large_lateness
 from swarmproof.judge.checks.load.sizing import Sizing, advice_on_processes, size_load
 from swarmproof.judge.checks.performance.evidence import blocked_text
 from swarmproof.judge.finding import Finding
@@ -98,10 +99,11 @@ def assess(case: Case) -> Assessment | None:
     if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
         evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
         not_checked.append(blocked)
-    reason = "the remaining workers kept up" if lost else "the generator kept up and no worker was lost"
     if stalls := long_stalls(case.latency):
         evidence["long_stalls"] = len(stalls)
-        reason += f", apart from {plural(len(stalls), 'stall')}"
+    if late := case.latency and large_lateness(case.latency.measured()):
+        evidence["lateness_share"] = round(late.share, 2)
+    reason = _punctuality(load, len(stalls), is_often_late=bool(late))
     if advice := load.generator_advice:
         reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
     if in_outages:
@@ -116,6 +118,20 @@ def assess(case: Case) -> Assessment | None:
     finding = Finding.of(NAME, VALID, reason)
     result = Assessment(NAME, [finding], evidence, examined=_examined(case), not_checked=tuple(not_checked))
     return apply_rulings(result, Accounting(case).rule_on(observations))
+
+
+def _punctuality(load: LoadInfo, stalls: int, *, is_often_late: bool) -> str:
+    """Say that the generator kept up only if no other line of the result says that it was late."""
+    who = "the remaining workers" if load.lost_workers else "the generator"
+    if is_often_late:
+        how = "sent the load, but with delays that are a large part of the response times"
+    elif stalls:
+        how = f"sent the load, with {plural(stalls, 'stall')}"
+    elif load.measured_lagged_seconds:
+        how = "sent the load, at times late"
+    else:
+        return f"{who} kept up" + ("" if load.lost_workers else " and no worker was lost")
+    return f"{who} {how}" + ("" if load.lost_workers else "; no worker was lost")
 
 
 def remedy_for_lag(info: RunInfo, sizing: Sizing) -> str:

@@ -21,6 +21,7 @@ from gevent import get_hub, getcurrent
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.timing.arrivals import Arrivals, Share
 from swarmproof.load.timing.due_timer import DueTimer
+from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
 
 #: Handed out in one turn of the event loop: some milliseconds of sending, after which replies are read again.
 MAX_PER_TURN: Final = 256
@@ -71,7 +72,10 @@ class ArrivalQueue:
             return []
         if self._passed_on:
             return [self._passed_on.popleft()]
-        return self._arrivals.take(monotonic_ns(), limit)
+        taken = self._arrivals.take(now_ns := monotonic_ns(), limit)
+        if taken and now_ns - (middle_ns := taken[len(taken) // 2]) > MIN_LATE_NS:
+            own_lateness.note_wait(middle_ns, now_ns, len(taken))
+        return taken
 
     def when_due(self, go: Go) -> Turn:
         turn = Turn(go)

@@ -33,6 +33,7 @@ from swarmproof.records.measurements.evidence import (
     LATE_UNMEASURED,
 )
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.own_lateness import own_lateness
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -237,7 +238,7 @@ class TaskRate(RateExecutor):
         return waited_ns >= 2 * (self._first_ready_ns - self._spawned_ns) or enrolled >= self._count_users()
 
     def next_task(self, gate: Gate, is_begun: bool) -> bool:
-        user_class = self._classes[gate.class_name]
+        user_class, free_ns = self._classes[gate.class_name], monotonic_ns()
         if user_class.backlog:
             gevent.sleep(0)  # tasks that never wait must not hold up the event loop
             self._expire_backlog(user_class)
@@ -258,6 +259,8 @@ class TaskRate(RateExecutor):
         if not due_ns:
             return False
         gate.lateness_ns = monotonic_ns() - due_ns
+        if due_ns < free_ns:
+            own_lateness.note_wait(due_ns, free_ns)
         user_class.late_starts += gate.lateness_ns > LATE_NS
         return True
 

@@ -14,9 +14,13 @@ from gevent import get_hub
 from greenlet import getcurrent, greenlet
 
 from swarmproof.load.timing.due_timer import DueTimer
+from swarmproof.records.tracking.own_lateness import own_lateness
 
 # Users that were stopped while they slept leave their entries in the heap; more than this and half of it are cleared.
 MAX_LEFT_BEHIND: Final = 1_000
+
+# The event loop's own timers may be this late on an idle machine.
+_LOOP_TIMER_NS: Final = 2_000_000
 
 # The hub's own `switch` would report the sleep to the sleeper's pace, which has asked for it.
 _switch: Final = greenlet.switch
@@ -90,4 +94,6 @@ def sleep_past(due_ns: int) -> int:
             timer.close()
         left_ns = due_ns - monotonic_ns()
         if left_ns <= 0:  # libuv's timers may be early
+            if -left_ns > _LOOP_TIMER_NS:
+                own_lateness.note(due_ns, due_ns - left_ns)
             return -left_ns

@@ -23,6 +23,7 @@ from gevent import get_hub
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
 from swarmproof.load.timing.loop_watchers import before_poll
+from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
 
 _CLOCK_MONOTONIC: Final = 1
 _TFD_TIMER_ABSTIME: Final = 1
@@ -67,6 +68,7 @@ class DueTimer:
         self._fd = _new_timerfd() if before_poll(self._loop) is not None else -1
         self._watcher: Any = None
         self._due_ns = 0  # 0: it is not set
+        self._free_ns = 0  # its due time, or when it was set if that is later
         self._wake_ns = 0  # what the timerfd is set to
         self._lead_ns = AWAKE_NS
         self._paid_until_ns = 0  # before that it does not stay awake again
@@ -87,10 +89,12 @@ class DueTimer:
             # libuv rounds down to milliseconds, and so may be early.
             self._watcher = self._loop.timer(math.ceil(max(0, due_ns - monotonic_ns()) / NS_PER_MS) / 1000)
             self._watcher.start(self._on_timer, due_ns)
+            self._free_ns = max(due_ns, monotonic_ns())
             return
         _awake.discard(self)
         self._due_ns = due_ns = due_ns if due_ns > 0 else 1
         now_ns, wake_ns = monotonic_ns(), due_ns - self._lead_ns
+        self._free_ns = due_ns if due_ns > now_ns else now_ns
         if wake_ns > now_ns:
             self._arm(wake_ns if self._paid_until_ns <= wake_ns else due_ns)
         elif self._paid_until_ns <= now_ns < due_ns:
@@ -113,7 +117,9 @@ class DueTimer:
         if monotonic_ns() < due_ns:
             self.set(due_ns)
         else:
+            free_ns = self._free_ns
             self._on_due()
+            own_lateness.note(free_ns, monotonic_ns())
 
     def _on_readable(self) -> None:
         now_ns, due_ns = monotonic_ns(), self._due_ns
@@ -129,7 +135,10 @@ class DueTimer:
         self._due_ns = 0
         try:
             if due_ns:
+                free_ns = self._free_ns
                 self._on_due()
+                if (now_ns := monotonic_ns()) - free_ns > MIN_LATE_NS:
+                    own_lateness.note(free_ns, now_ns)
         finally:
             if not (self._due_ns or self._is_closed):
                 self._arm(0)

@@ -8,27 +8,26 @@ It takes some 1.3 us more a read. Load with a pace (`--rate`, think time) has th
 as fast as it can, and takes the time itself, unless told otherwise (`--receive-times`).
 """
 
-import platform
 import socket
-import sys
-from functools import cache
-from struct import Struct
 from time import monotonic_ns, time_ns
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.records.recorder import recorder
+from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
+from swarmproof.records.tracking.receive_stamps import (
+    HAS_STAMPS,
+    SO_TIMESTAMPNS,
+    STAMP,
+    STAMP_BYTES,
+    STAMP_ROOM,
+    have_stamps_made,
+)
 
 if TYPE_CHECKING:
     import _socket
 
-# SO_TIMESTAMPNS_NEW, two numbers of 64 bits everywhere; Linux 5.1. Python's socket module does not name it. On the
-# two architectures with numbers of their own it is not asked for.
-_SO_TIMESTAMPNS: Final = 64
-HAS_TIMES: Final = sys.platform == "linux" and not platform.machine().startswith(("sparc", "parisc"))
-_STAMP: Final = Struct("=qq")
-_STAMP_BYTES: Final = _STAMP.size
-_ROOM: Final = socket.CMSG_SPACE(_STAMP_BYTES) if hasattr(socket, "CMSG_SPACE") else 0
+HAS_TIMES: Final = HAS_STAMPS
 
 # The kernel's stamps are of the wall clock. If that was set since, they are worth nothing: seen by how the two clocks
 # lie to each other. By so much may that change from read to read; a clock that is being corrected goes a tenth faster
@@ -46,19 +45,19 @@ class KernelTimes:
 
     def __init__(self, raw: "_socket.socket") -> None:
         """Raises OSError where there is no such thing."""
-        raw.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
+        raw.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         self._recvmsg = raw.recvmsg
         self.came_ns = monotonic_ns()
         self.unread_ns = 0
 
     def recv(self, size_bytes: int) -> bytes:
         """As `socket.recv`."""
-        data, notes, _, _ = self._recvmsg(size_bytes, _ROOM)
+        data, notes, _, _ = self._recvmsg(size_bytes, STAMP_ROOM)
         now_ns, wall_ns = clocks.read()
         stamp_ns = 0
         for level, kind, stamp in notes:
-            if kind == _SO_TIMESTAMPNS and level == socket.SOL_SOCKET and len(stamp) == _STAMP_BYTES:
-                seconds, rest_ns = _STAMP.unpack(stamp)
+            if kind == SO_TIMESTAMPNS and level == socket.SOL_SOCKET and len(stamp) == STAMP_BYTES:
+                seconds, rest_ns = STAMP.unpack(stamp)
                 stamp_ns = seconds * NS_PER_S + rest_ns
         unread_ns = wall_ns - stamp_ns
         if not stamp_ns or unread_ns < 0 or now_ns - unread_ns < clocks.set_before_ns:
@@ -66,6 +65,10 @@ class KernelTimes:
             return data
         self.came_ns, self.unread_ns = now_ns - unread_ns, unread_ns
         recorder.unread.add(unread_ns // NS_PER_US)
+        if unread_ns > MIN_LATE_NS:
+            own_lateness.unread_ns += unread_ns
+            if now_ns > own_lateness.next_read_ns:
+                own_lateness.note(now_ns - unread_ns, now_ns)
         return data
 
     def came(self) -> int:
@@ -109,23 +112,7 @@ def kernel_times(raw: "_socket.socket", wanted: bool) -> KernelTimes | None:
     if not (wanted and HAS_TIMES):
         return None
     try:
-        _have_stamps_made()
+        have_stamps_made()
         return KernelTimes(raw)
     except OSError:
         return None
-
-
-@cache
-def _have_stamps_made() -> socket.socket:
-    """A socket that does nothing but want stamps, for as long as this process lives.
-
-    The kernel makes them while anybody wants any, and begins and ends by changing its own code, some milliseconds
-    later. Users with a connection for each request would have it do so all the time.
-    """
-    wanting = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    try:
-        wanting.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)
-    except OSError:
-        wanting.close()
-        raise
-    return wanting

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.measurements.generator_stalls import Stalls
+from swarmproof.records.measurements.generator_stalls import Lateness, Stalls
 from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
 from swarmproof.records.measurements.stream_waits import StreamWaits
@@ -261,6 +261,7 @@ class Evidence:
         self.diverted_samples = DivertedSamples()
         self.hops = HopCounts()
         self.stalls = Stalls()
+        self.lateness = Lateness()
         self.counts = CountsByProcess()
         self._taken: dict[str, set[str]] = {}
 
@@ -499,7 +500,7 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
-        for name in ("streams", "load", "interruptions", "redirects", "diverted_samples", "hops", "counts"):
+        for name in ("streams", "load", "interruptions", "redirects", "diverted_samples", "hops", "counts", "lateness"):
             if part := getattr(self, name).take():
                 taken[name] = part
         if self.load.unattributed:
@@ -527,7 +528,9 @@ class Evidence:
             for second, number in seconds.items() if key in self.activity else ():
                 self.activity[key][int(second) + shift_s] += int(number)
         self.load.add(taken.get("load", {}), shift_s)
-        if taken.keys() - {"activity", "load", "stalls", "interruptions"}:  # most reports of a fleet have nothing else
+        self.lateness.add(taken.get("lateness", {}), shift_s)
+        # Most reports of a fleet have nothing else.
+        if taken.keys() - {"activity", "load", "stalls", "lateness", "interruptions"}:
             self._add_occasional(taken, shift_s)
 
     def _add_occasional(self, taken: dict[str, Any], shift_s: int) -> None:

@@ -1,14 +1,16 @@
 """The stalls of a load generator: the periods in which the event loop of one of its processes did not run.
 
 A stall delays the requests that are in flight or due, and says nothing about the server. The stalls of all processes
-are kept as periods that do not overlap, so their number does not grow with the fleet.
+are kept as periods that do not overlap, so their number does not grow with the fleet. The many shorter delays of a busy
+machine are kept only as figures for each second: `Lateness`.
 """
 
 import math
 from bisect import bisect_left, bisect_right
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.bursts import WAIT_NS
@@ -19,6 +21,7 @@ LONG_STALL_S: Final = WAIT_NS / NS_PER_S
 #: stalls, between which the loop runs, does not explain a long wait.
 _TURNS: Final = 4
 
+_SUMS: Final = ("waited_us", "unread_us", "timed_unread_us")
 _BEGIN: Final = attrgetter("begin_s")
 _END: Final = attrgetter("end_s")
 
@@ -98,3 +101,44 @@ class Stalls:
 
     def _place(self, begin_s: float, end_s: float) -> slice:
         return slice(bisect_left(self._stalls, begin_s, key=_END), bisect_right(self._stalls, end_s, key=_BEGIN))
+
+
+class Lateness:
+    """How late a process, or a run, was for work that was free to go: a due request, or a reply to read.
+
+    The figures are by monotonic second. Runs of releases up to 0.6.0 have none.
+    """
+
+    def __init__(self) -> None:
+        #: The longest time for which any process was late at once.
+        self.longest_us: Counter[int] = Counter()
+        #: How long all arrivals of a rate waited for a free user while their process was not late.
+        self.waited_us: Counter[int] = Counter()
+        #: How long all replies lay unread whose times end at their arrival. Only tasks and groups include that.
+        self.unread_us: Counter[int] = Counter()
+        #: The same for the replies of Locust's HTTP clients, whose response times include it.
+        self.timed_unread_us: Counter[int] = Counter()
+
+    def __bool__(self) -> bool:
+        return bool(self.longest_us)
+
+    def note(self, second: int, late_us: int) -> None:
+        if late_us > self.longest_us.get(second, 0):
+            self.longest_us[second] = late_us
+
+    def take(self) -> dict[str, dict[int, int]]:
+        """Return and forget the figures, as plain data for `add`."""
+        taken = {}
+        for name in ("longest_us", *_SUMS):
+            if seconds := getattr(self, name):
+                taken[name] = dict(seconds)
+                seconds.clear()
+        return taken
+
+    def add(self, taken: dict[str, Any], shift_s: int = 0) -> None:
+        """Add those of a process whose clock is `shift_s` behind. Raises ValueError or TypeError if damaged."""
+        for second, late_us in taken.get("longest_us", {}).items():
+            self.note(int(second) + shift_s, int(late_us))
+        for name in _SUMS:
+            for second, sum_us in taken.get(name, {}).items():
+                getattr(self, name)[int(second) + shift_s] += int(sum_us)

@@ -71,7 +71,7 @@ from swarmproof.report.comparison.selected_runs import (
     selected,
     why_unanswerable,
 )
-from swarmproof.report.comparison.stalled_runs import figure_without_stalls
+from swarmproof.report.comparison.stalled_runs import figure_without_stalls, lateness_in
 from swarmproof.report.comparison.variation import (
     LEAST_STRETCH_S,
     LEAST_STRETCHES,
@@ -186,7 +186,7 @@ def _with_worse_names(change: Change, found: Outcome, base: LatencyStore, run: L
 
 
 def _why_stalls_matter(change: Change, found: Outcome | NameOutcome, base: Contents, run: Contents) -> str:
-    """A stall of the generator can make the run look worse than it was, or the base."""
+    """A stall or the lateness of the generator can make the run look worse than it was, or the base."""
     if found.outcome not in (FAILED, KEPT) or found.base is None or found.run is None:
         return ""
     best_base = figure_without_stalls(base.latency, change.metric, change.operation, found.base)
@@ -194,7 +194,21 @@ def _why_stalls_matter(change: Change, found: Outcome | NameOutcome, base: Conte
     for which, figures in (("base", (best_base, found.run)), ("run", (found.base, best_run))):
         if change.exceeded(found.base, found.run) != change.exceeded(*figures) == (found.outcome == KEPT):
             return f"the generator stalled in the {which}, which could have changed the outcome"
-    return ""
+    return _why_lateness_matters(change, found.base, found.run, base, run, is_kept=found.outcome == KEPT)
+
+
+def _why_lateness_matters(
+    change: Change, base_s: float, run_s: float, base: Contents, run: Contents, *, is_kept: bool
+) -> str:
+    """Every generator is a little late, so only the difference between the two counts."""
+    if not change.above or change.exceeded(base_s, run_s) == is_kept:
+        return ""
+    later_s = lateness_in(run.latency, change.metric, change.operation, run_s)
+    later_s -= lateness_in(base.latency, change.metric, change.operation, base_s)
+    if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0)) != is_kept:
+        return ""
+    which = "base" if is_kept else "run"
+    return f"the generator was {abs(later_s) * 1000:.2f} ms later in the {which}, which decides the outcome"
 
 
 def _why_incomparable(

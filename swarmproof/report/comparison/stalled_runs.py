@@ -1,11 +1,11 @@
-"""The figure that a compared run might have had without the long stalls of its generator."""
+"""The figure that a compared run might have had without the delays of its generator."""
 
 import math
 
 from swarmproof.judge.checks.load.lag import long_stalls
 from swarmproof.judge.checks.performance.limit_names import find_metric
 from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
-from swarmproof.judge.checks.performance.stalled_limits import best_figure
+from swarmproof.judge.checks.performance.stalled_limits import Delays, best_figure
 from swarmproof.records.measurements.latency import LatencyStore
 
 
@@ -13,10 +13,21 @@ def figure_without_stalls(store: LatencyStore, metric: str, name: str | None, me
     """Return the best value that `measured` can stand for. The bounds of a recovery already allow for stalls."""
     if metric == RECOVERY or not long_stalls(store):
         return measured
+    return _figure_without(Delays.STALLS, store, metric, name, measured)
+
+
+def lateness_in(store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
+    """Return the part of the time `measured` that is the generator's own lateness; 0 for any other figure."""
+    if metric == RECOVERY or metric in NOT_TIMES:
+        return 0.0
+    return max(measured - _figure_without(Delays.LATENESS, store, metric, name, measured), 0.0)
+
+
+def _figure_without(delays: Delays, store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
     info, span = find_metric(store, name), store.span()
     is_time = metric not in NOT_TIMES and (not info or info.is_time)
     sign, unit = (">", "/s") if metric == "rate" else ("<", "s" if is_time else None)
     limit = Limit(metric, "", metric, name, None, None, sign, measured, unit, aborts=False)
     stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
-    best = best_figure(store, limit, [(int(span.begin_s), stop)], span)
+    best = best_figure(store, limit, [(int(span.begin_s), stop)], span, delays)
     return measured if best is None else best

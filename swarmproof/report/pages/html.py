@@ -38,6 +38,7 @@ from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_ta
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
 from swarmproof.report.topics.examples import examples_view
 from swarmproof.report.topics.failures import failure_rows
+from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.ledgers import delay_series, ledger_section
 from swarmproof.report.topics.load_account import account_tables, user_series
 from swarmproof.report.topics.metrics import metric_series, metric_table
@@ -125,6 +126,7 @@ def _without_plotly(contents: Contents) -> str:
         account=account_tables(contents),
         changes=grid_of(contents.changes) if has_faults else whole_run_grid(contents.latency, contents.changes),
         response_times=percentile_table(contents.latency, names_with_total(contents.latency) if has_faults else []),
+        lateness=lateness_text(contents.latency),
         service_times=percentile_table(contents.latency, sent_late(contents.latency), SERVICE),
         stage_table=stage_table(contents.breakdown.stages),
         class_table=class_table(contents.breakdown),

@@ -3,6 +3,7 @@
 from typing import Any
 
 from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
+from swarmproof.judge.checks.load.lateness import large_lateness
 from swarmproof.judge.checks.load.sizing import UTILIZATION
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.records.measurements.latency import LatencyStore
@@ -11,6 +12,7 @@ from swarmproof.records.run.load_info import CrossCheck, LoadInfo, Unanswered
 from swarmproof.records.run.progress import ProgressLine
 from swarmproof.report.json_values import mapping
 from swarmproof.report.numbers import count, in_words, some
+from swarmproof.report.text.names import short_name
 
 #: How many of the seconds in which the generator was overloaded are listed.
 _SECONDS_NAMED = 5
@@ -18,10 +20,11 @@ _SECONDS_NAMED = 5
 _OFTEN = 0.1
 
 
-def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool) -> str:
+def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool, has_late_limit: bool = False) -> str:
     """Say for the line `test` whether the generator was on time; "" if that was not measured.
 
     Arrivals are also missed when every user waits for the server. Without `has_sent_all`, it therefore gives figures.
+    `has_late_limit` says that the lateness has left a limit undecided.
     """
     share = load.generator_cpu_share
     used = "" if share is None else f"{share:.0%} of a core"
@@ -33,12 +36,25 @@ def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool
         return stalls
     if load.hub_lag_p99_s is None:
         return ""
+    if has_late_limit or large_lateness(latency.measured()):
+        return "the load generator was late, and the response times include that" + (f" (it used {used})" * bool(used))
     is_busy = (share or 0.0) > UTILIZATION
     if not has_sent_all:
         return used and f"the load generator {f'used {used}' if is_busy else f'was not overloaded ({used})'}"
     late_s = len(load.measured_lagged_seconds)
     text = "the load generator kept up" + (f" in all but {some(late_s, 'second')}" if late_s else "")
     return f"{text}, but used {used}" if is_busy else text
+
+
+def lateness_text(latency: LatencyStore) -> str:
+    """Return the line under a table of response times; "" unless the generator's lateness is a large part of them."""
+    if not (late := large_lateness(latency)):
+        return ""
+    figure = f"the p{late.percent} of {short_name(late.name) if late.name else 'all requests'}"
+    return (
+        f"the load generator's own lateness is {late.share:.0%} of {figure}, "
+        f"which would be about {in_words(late.on_time_us / 1e6)} without it"
+    )
 
 
 def was_often_late(load: LoadInfo, latency: LatencyStore) -> bool:

@@ -11,6 +11,7 @@ from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencySt
 from swarmproof.report.changes.detection import FACTOR, NOTICEABLE_US
 from swarmproof.report.numbers import count, rate, some, times_of
 from swarmproof.report.text.names import short_name
+from swarmproof.report.topics.generator import lateness_text
 
 COLUMNS: Final = (
     "operation", "count", "failed", "unknown", "rate/s", "p50", "p90", "p95", "p99", "p99.9", "p99.99", "max"
@@ -87,7 +88,7 @@ def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     rows = [store.summary(name) for name in store.operations()]
     total = [store.summary()] if with_total and rows[1:] else []
     if wants_details() or not rows:
-        return table_lines(rows + total) + _intervals_note(store, rows)
+        return table_lines(rows + total) + _notes(store, rows)
     others = sorted(rows, key=lambda row: row.count, reverse=True)[_BUSIEST:]
     others.sort(key=lambda row: row.failed + row.unknown, reverse=True)
     omitted = {row.operation for row in others[MAX_ROWS - _BUSIEST :]}
@@ -96,7 +97,11 @@ def console_table(store: LatencyStore, *, with_total: bool = True) -> list[str]:
     if omitted:
         advice = "; if URLs differ only in their values, group them with name=" * any("/" in name for name in omitted)
         lines.append(f"not shown: {some(len(omitted), 'more name')} (--details){advice}")
-    return lines + _intervals_note(store, [row for row in rows if row.operation not in omitted])
+    return lines + _notes(store, [row for row in rows if row.operation not in omitted])
+
+
+def _notes(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:
+    return [*_intervals_note(store, rows), *filter(None, [lateness_text(store)])]
 
 
 def _intervals_note(store: LatencyStore, rows: Sequence[Summary]) -> list[str]:

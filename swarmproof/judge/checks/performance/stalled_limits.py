@@ -1,36 +1,47 @@
-"""Decides whether stalls of the generator can explain a missed limit. They never turn it into one that is met."""
+"""Decides whether the generator's own delays can explain a missed limit. They never turn it into one that is met."""
 
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
-from functools import cached_property, partial
+from enum import Flag, auto
+from functools import cache, cached_property, partial
 from typing import Final
 
 import numpy as np
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import US_PER_S
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME, LatenessDiscount, includes_reading
 from swarmproof.judge.checks.performance.limits import RATIOS, Limit, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS, StallDiscount, backlog_seconds, possible_timeouts
 from swarmproof.records.measurements.evidence import CallFailure
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, merge
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.metrics import GROUP
 from swarmproof.records.run.span import Span
 
 #: Earlier stalls are not examined, so that checking a live window takes no longer as the run goes on.
 _LOOK_BACK_S: Final = 60
 
 
+class Delays(Flag):
+    STALLS = auto()
+    #: The short delays of every second. They explain only times.
+    LATENESS = auto()
+    ALL = STALLS | LATENESS
+
+
 @dataclass(frozen=True)
 class _BestTimes(Samples):
-    """The times of requests or of a metric, each lowered by what the stalls can have added."""
+    """The times of requests or of a metric, each lowered by what the generator can have added."""
 
-    discount: StallDiscount = field(kw_only=True)
+    times_in: Callable[[int, int], Histogram] = field(kw_only=True)
 
     @cached_property
     def times(self) -> Histogram:
-        return merge([self.discount.times(*stretch) for stretch in self.stretches])
+        return merge([self.times_in(*stretch) for stretch in self.stretches])
 
     def window_figure(self) -> float | None:
         return self.figure_of(self.times) if self.times.total else None
@@ -77,12 +88,13 @@ class _BestThroughput(Samples):
         return figure * length_s / (length_s + owed_s)
 
 
-def without_stalls(samples: Samples) -> Samples | None:
-    """Return the samples as they might have been at best; None if no stall can have made their figure worse."""
+def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | None:
+    """Return the samples as they might have been at best; None if the delays cannot have made their figure worse."""
     store, limit, info = samples.store, samples.limit, samples.info
-    if not (stalls := store.evidence.stalls):
-        return None
     shared = {column.name: getattr(samples, column.name) for column in fields(Samples)}
+    on_time_in = _on_time(samples) if Delays.LATENESS in delays else None
+    if not (Delays.STALLS in delays and (stalls := store.evidence.stalls)):
+        return _BestTimes(**shared | {"info": None}, times_in=on_time_in) if on_time_in else None
     if limit.metric in RATIOS:
         timeouts = possible_timeouts(store.viewed if samples.task else store, samples.request)
         raised = store.evidence.raised_calls(CallFailure.TIMEOUT) if samples.raised else {}
@@ -93,8 +105,28 @@ def without_stalls(samples: Samples) -> Samples | None:
     if not limit.is_upper or (info and not info.is_time):
         return None
     since_s = min((start for start, _ in samples.stretches), default=math.inf) - _LOOK_BACK_S
-    discount = StallDiscount(store, stalls.within(since_s, math.inf), partial(_times_in, samples), samples.stretches)
-    return _BestTimes(**shared | {"info": None}, discount=discount)
+    recent = stalls.within(since_s, math.inf)
+    discount = StallDiscount(store, recent, partial(_times_in, samples), samples.stretches, on_time_in)
+    return _BestTimes(**shared | {"info": None}, times_in=discount.times)
+
+
+def _on_time(samples: Samples) -> Callable[[int, int], Histogram] | None:
+    """Return a function like `_times_in` that leaves out the lateness; None if that cannot be part of the figure."""
+    store, limit, info = samples.store, samples.limit, samples.info
+    is_of_waits = limit.is_upper and limit.is_of_distribution and (not info or info.kind == GROUP)
+    if not (is_of_waits and store.evidence.lateness):
+        return None
+    discount, is_read_late = LatenessDiscount(store), includes_reading(store, samples.request)
+
+    @cache
+    def in_second(at_s: int) -> Histogram:
+        times = _times_in(samples, at_s, at_s + 1)
+        if info or samples.task:
+            return discount.of_blocks(at_s, times)
+        service = store.histogram(samples.request, SERVICE, at_s, at_s + 1)
+        return discount.of_requests(at_s, times, service, is_read_late=is_read_late)
+
+    return lambda first, stop: merge([in_second(at_s) for at_s in interruptible(range(first, stop))])
 
 
 def _times_in(samples: Samples, first: int, stop: int) -> Histogram:
@@ -114,23 +146,46 @@ def why_stalls_may_explain(
     if measured is None:
         text = "no request ended in that period, in which the load generator stalled"
         is_explained = bool(limit.phase) and any(stalls.long(*stretch) for stretch in samples.stretches)
-    else:
-        longest_s = max((stall.longest_s for stall in stalls.within(load.begin_s, math.inf)), default=0.0)
-        text = (
-            f"it is {limit.in_unit(measured)}, but a stall of the load generator ({longest_s:.2f} s) could explain that"
-        )
-        best = figure(estimate) if longest_s and (estimate := without_stalls(samples)) else None
-        is_explained = best is not None and limit.holds(best)
-    return Message(text, REPEAT_WITHOUT_STALLS) if is_explained else None
+        return Message(text, REPEAT_WITHOUT_STALLS) if is_explained else None
+    longest_s = max((stall.longest_s for stall in stalls.within(load.begin_s, math.inf)), default=0.0)
+    if longest_s and _met_without(samples, Delays.STALLS, measured, figure) is not None:
+        why = f"a stall of the load generator ({longest_s:.2f} s) could explain that"
+        return Message(f"it is {limit.in_unit(measured)}, but {why}", REPEAT_WITHOUT_STALLS)
+    if (best := _met_without(samples, Delays.ALL if longest_s else Delays.LATENESS, measured, figure)) is None:
+        return None
+    why = f"about {limit.in_unit(best)} without the load generator's own lateness"
+    return Message(f"it is {limit.in_unit(measured)}, but {why}", REPEAT_ON_TIME)
 
 
-def best_figure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> float | None:
-    """As `measure`, for the samples `without_stalls`."""
+def _met_without(
+    samples: Samples, delays: Delays, measured: float, figure: Callable[[Samples], float | None]
+) -> float | None:
+    """Return the figure without these delays if that keeps the limit, and otherwise None."""
+    store, limit = samples.store, samples.limit
+    is_only_late = not (Delays.STALLS in delays and store.evidence.stalls)
+    if is_only_late and not limit.holds(measured - LatenessDiscount(store).most_us() / US_PER_S):
+        return None  # this saves a pass over every second
+    best = figure(estimate) if (estimate := without_delays(samples, delays)) else None
+    return best if best is not None and limit.holds(best) else None
+
+
+def best_figure(
+    store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None, delays: Delays
+) -> float | None:
+    """As `measure`, for the samples `without_delays`."""
     samples = Samples.of(store, limit, stretches, load)
-    return estimate.figure() if samples and (estimate := without_stalls(samples)) else None
+    return estimate.figure() if samples and (estimate := without_delays(samples, delays)) else None
 
 
-def is_excused(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> bool:
-    """Whether a limit that is missed in these seconds might have been met without the stalls."""
-    best = best_figure(store, limit, stretches, load)
-    return best is not None and limit.holds(best)
+def is_excused(
+    store: LatencyStore,
+    limit: Limit,
+    stretches: Sequence[Stretch],
+    load: Span | None = None,
+    delays: Delays = Delays.ALL,
+) -> bool:
+    """Whether a limit that is missed in these seconds might have been met without the generator's delays."""
+    samples = Samples.of(store, limit, stretches, load)
+    if samples is None or (measured := samples.figure()) is None:
+        return False
+    return _met_without(samples, delays, measured, Samples.figure) is not None

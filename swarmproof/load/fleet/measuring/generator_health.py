@@ -22,6 +22,7 @@ from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram, merge
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import LoadInfo, StallTotals
+from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
 
 PROBE_EVERY_S = 0.05
 _PROBE_EVERY_NS = int(PROBE_EVERY_S * NS_PER_S)
@@ -104,7 +105,9 @@ class HealthProbe:
     def _note_lateness(self) -> None:
         """Record every wake-up that is due, including the skipped ones, each with its delay."""
         now_ns, cpu_s, blocking = time.monotonic_ns(), time.process_time(), self._blocking_calls.take()
-        now_s = now_ns / NS_PER_S
+        now_s, free_ns = now_ns / NS_PER_S, self._due_ns + int(_TIMER_RESOLUTION_S * NS_PER_S)
+        if now_ns - free_ns > MIN_LATE_NS and self._final is None:
+            own_lateness.note(free_ns, now_ns)
         if now_ns - self._due_ns > LAGGED_S * NS_PER_S and self._final is None:
             self._lagged.update(range(self._due_ns // NS_PER_S, now_ns // NS_PER_S + 1))
             stall = Stall(self._woke_s, now_s, now_s - self._woke_s)

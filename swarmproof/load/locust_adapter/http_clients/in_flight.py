@@ -34,6 +34,7 @@ from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
 )
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
 from swarmproof.load.locust_adapter.http_clients.stock_streams import StockStream, iter_events
+from swarmproof.load.locust_adapter.http_clients.unread_replies import measure_unread_replies
 from swarmproof.load.locust_adapter.listeners import ENDINGS, add_recording_listener
 from swarmproof.load.locust_adapter.patches import add_method, wrap
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
@@ -440,6 +441,7 @@ def _wrap_clients() -> None:
     global _is_tracking
     _is_tracking = True
     wrap_sessions()
+    measure_unread_replies(_in_flight)
     add_method(Response, "iter_events", iter_events)
     add_method(fasthttp.FastResponse, "iter_events", iter_events)
     for owner, name, tracking in (

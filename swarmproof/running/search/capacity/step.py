@@ -14,7 +14,7 @@ from swarmproof.judge.checks.performance.evidence import why_unproven
 from swarmproof.judge.checks.performance.limits import Limit
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.selectors import expanded
-from swarmproof.judge.checks.performance.stalled_limits import is_excused
+from swarmproof.judge.checks.performance.stalled_limits import Delays, is_excused
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
@@ -77,7 +77,7 @@ class Step:
     growth: float = GROWTH
     #: Even its quickest reply broke a threshold.
     is_hopeless: bool = False
-    #: Whether a stall of the generator could explain all its breaches.
+    #: Whether a stall or the lateness of the generator could explain all its breaches.
     has_stalled: bool = False
     #: The most frequent error.
     failure: str = ""
@@ -169,12 +169,14 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
-    if step.breaches and (step.generator or not step.doubt) and store.evidence.stalls.long(start, span.end_s):
+    if step.breaches and (step.generator or not step.doubt):
+        has_stalled = bool(store.evidence.stalls.long(start, span.end_s))
+        delays, how = (Delays.ALL, "stalled") if has_stalled else (Delays.LATENESS, "was late by that much")
         limits = (*goal.limits, goal.failure_limit)
-        excused = {name_of(limit) for limit in limits if _is_excused(window, limit)}
+        excused = {name_of(limit) for limit in limits if _is_excused(window, limit, delays)}
         if all(breach in counted and breach.limit in excused for breach in step.breaches):
             step.has_stalled = True
-            step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator stalled"
+            step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
     step.measured_s = max(1.0, span.end_s - start)
     if step.breaches == counted and not step.doubt:  # a hang, a crash or a wrong reply needs no further requests
         step.size = sample_size(window, goal, counted)
@@ -185,10 +187,11 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     return step
 
 
-def _is_excused(window: Window, limit: Limit) -> bool:
-    """Whether stalls can explain the miss; for `*`, that of every name."""
+def _is_excused(window: Window, limit: Limit, delays: Delays) -> bool:
+    """Whether the generator's delays can explain the miss; for `*`, that of every name."""
     missed = [one for one, value in window.figures(limit) if not one.holds(value)] or [limit]
-    return all(is_excused(window.store, one, [(window.start, window.until)], window.store.span()) for one in missed)
+    stretches, span = [(window.start, window.until)], window.store.span()
+    return all(is_excused(window.store, one, stretches, span, delays) for one in missed)
 
 
 def _why_samples_are_doubtful(step: Step, goal: Goal, window: Window) -> str:
