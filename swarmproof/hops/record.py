@@ -7,9 +7,9 @@ older ones are joined.
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -231,6 +231,14 @@ class HopRecord:
         shares = _likely_callers(layout, rows)
         inferred = frozenset(Hop(caller, callee) for callee, callers in shares.items() for caller in callers)
         return cls(layout, [_with_callers(row, shares) for row in interruptible(rows)], inferred)
+
+    def into(self, services: Container[str]) -> "HopRecord":
+        """Return the record with only the calls to these services."""
+        rows = [
+            replace(row, hops={hop: figures for hop, figures in row.hops.items() if hop.callee in services})
+            for row in interruptible(self.rows)
+        ]
+        return replace(self, rows=rows)
 
 
 def _likely_callers(layout: Layout, rows: Iterable[Row]) -> dict[str, dict[str, float]]:

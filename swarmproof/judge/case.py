@@ -26,7 +26,7 @@ from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.deadline import Deadline, deadlines_of, recovery_deadline
 from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.impact import Outages
+from swarmproof.judge.outages.impact import Outages, find_outages
 from swarmproof.judge.outages.periods import Incident
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.parts.divided_history import DividedHistory, read_in_parts
@@ -275,7 +275,7 @@ class Case:
         is_old = self.latency is not None and not self.latency.has_bursts
         if run and is_old and self.fault_periods and self.workloads not in ([], [LEDGER]):  # ledgers have no names
             history = UserHistory.read(run)
-        return Outages(Requests(self.latency or LatencyStore(), self.info), self.faults_and_spikes, history)
+        return find_outages(Requests(self.latency or LatencyStore(), self.info), self.faults_and_spikes, history)
 
     @cached_property
     def reach(self) -> FaultReach:

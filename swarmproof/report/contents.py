@@ -27,6 +27,7 @@ from swarmproof.records.run.leadership import Leader, read_leaders
 from swarmproof.records.run.observations import Observation, read_observations
 from swarmproof.records.run.phases import TERMINATED
 from swarmproof.records.run.progress import read_totals
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader, ServiceUsage
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT
@@ -125,8 +126,13 @@ class Contents:
         """Each request and task by phase. It is kept, because it takes passes over all latencies."""
         if self._changes is None:
             slowdowns = self.stored.check("liveness").facts.recovery.slowdowns
-            self._changes = change_table(self.latency, self.faults, slowdowns)
+            self._changes = change_table(self.latency, self.faults, slowdowns, self.reach)
         return self._changes
+
+    @property
+    def reach(self) -> FaultReach:
+        """Which faults and servers a request name or a user class can have met."""
+        return FaultReach(self.info, self.latency)
 
     @property
     def breakdown(self) -> Breakdown:

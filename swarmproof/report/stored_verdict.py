@@ -87,6 +87,8 @@ class LimitResult(JsonRecord):
     measured: float | None = None
     holds: bool | None = None
     text: str = ""
+    #: For a limit on `*`, the names that missed it.
+    requests: Sequence[str] = ()
 
     @property
     def verdict(self) -> str:

@@ -125,8 +125,9 @@ def _of_breakers(
         calls
         for name in latency.refused.operations()
         if name not in limited and None not in limited
+        for windows in [accounting.windows_for(name)]
         for at_s, calls in latency.refused.by_second(name).items()
-        if not any(begin <= at_s * NS_PER_S <= end for begin, end, _ in accounting.windows)
+        if not any(begin <= at_s * NS_PER_S <= end for begin, end, _ in windows)
     )
     if count:
         text = f"the circuit breaker refused {plural(count, 'call')}{f' {_OUTSIDE}' if accounting.windows else ''}"
@@ -147,8 +148,10 @@ def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:
     """Count the failures of these names that no fault explains."""
-    failed = sum(latency.outcomes(name)[1] for name in names)
-    for begin, end, _ in accounting.windows:
-        stop = None if end == float("inf") else int(end // NS_PER_S) + 1
-        failed -= sum(latency.outcomes(name, int(begin // NS_PER_S), stop)[1] for name in names)
+    failed = 0
+    for name in (name for name in names if latency.outcomes(name)[1]):
+        failed += latency.outcomes(name)[1]
+        for begin, end, _ in accounting.windows_for(name):
+            stop = None if end == float("inf") else int(end // NS_PER_S) + 1
+            failed -= latency.outcomes(name, int(begin // NS_PER_S), stop)[1]
     return failed

@@ -42,6 +42,26 @@ class Accounting:
         #: The periods that faults explain, merged and in order: begin, end and the first fault's title.
         self.windows = self._windows_of(case.fault_periods)
 
+    def windows_for(self, subject: str) -> list[tuple[float, float, str]]:
+        """Return the `windows` of the faults that can reach a request name, a user class or a service."""
+        return self._windows_of_causes(self._within_reach(self._case.fault_periods, subject))
+
+    def _windows_of_causes(self, faults: Sequence[FaultPeriod]) -> list[tuple[float, float, str]]:
+        return self.windows if faults is self._case.fault_periods else self._windows_of(faults)
+
+    def _within_reach(self, periods: Sequence[FaultPeriod], subject: str) -> Sequence[FaultPeriod]:
+        reach, faults = self._case.reach, self._case.faults
+        if reach.senders_of(subject):
+            reaching = reach.faults_of_name(faults, subject)
+        elif reach.server_of_class(subject):
+            reaching = reach.faults_of_class(faults, subject)
+        else:
+            reaching = reach.faults_of_service(faults, subject)
+        if len(reaching) == len(faults):  # an export has only the periods
+            return periods
+        within = set(map(FaultPeriod.of, reaching))
+        return [period for period in periods if period in within]
+
     def _windows_of(self, faults: Iterable[FaultPeriod]) -> list[tuple[float, float, str]]:
         ordered = sorted(faults, key=lambda fault: fault.requested_ns)
         titles = {self._window_of(fault)[0]: fault.title for fault in reversed(ordered)}  # the earliest wins
@@ -86,9 +106,8 @@ class Accounting:
         kind, from_ns = kind_of_observation(observation.kind), observation.from_ns
         if kind.by_fault and from_ns is not None:
             to_ns = from_ns if observation.to_ns is None else observation.to_ns
-            faults = self._possible_causes(observation, kind, from_ns)
-            windows = self.windows if faults is self._case.fault_periods else self._windows_of(faults)
-            if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in windows):
+            faults = self._within_reach(self._possible_causes(observation, kind, from_ns), observation.subject)
+            if any(begin <= from_ns <= end and to_ns <= end for begin, end, _ in self._windows_of_causes(faults)):
                 return self._likeliest(faults, observation.subject, from_ns)
         return None
 

@@ -21,7 +21,7 @@ from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.figures import BACK_FACTOR, DELAYED_US, since_s, writes_resumed_ns
 from swarmproof.judge.outages.history import UserHistory
-from swarmproof.judge.outages.impact import Outages
+from swarmproof.judge.outages.impact import find_outages
 from swarmproof.judge.outages.recovery import HISTORY, SECONDS, WORDS, bound_of
 from swarmproof.judge.outages.recovery_times import attributed_from, for_clients
 from swarmproof.judge.outages.request_timeline import Timeline
@@ -86,7 +86,7 @@ def write_outages(run: RunDirectory, *, loader: LatencyLoader | None = None) -> 
     if not any(fault.took_effect for fault in faults):
         return {}
     history = UserHistory.read(run)
-    impacts = Outages(Requests(latency, info), faults, history).impacts
+    impacts = find_outages(Requests(latency, info), faults, history).impacts
     clients = Clients(facts, latency.operations())
     direct = [for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []

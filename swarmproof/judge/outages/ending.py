@@ -7,6 +7,8 @@ for asking every second, and for the requests that end while the users stop.
 import math
 from collections.abc import Iterator, Sequence
 from enum import Enum
+from itertools import starmap
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
@@ -15,7 +17,7 @@ from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
 from swarmproof.judge.outages.closing import Closing, have_stopped
 from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
-from swarmproof.judge.outages.impact import Outages, windows_of
+from swarmproof.judge.outages.impact import Outages, divided, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.judge.outages.slowdowns.rule import is_tolerated
@@ -71,6 +73,11 @@ class Awaited(NamedTuple):
 
 def awaited(requests: Requests, faults: Sequence[FaultRecord]) -> Awaited | None:
     """Return what a load whose faults are over still waits for; None if the evidence has decided."""
+    found = filter(None, starmap(_awaited_by_part, divided(requests, faults)))
+    return min(found, key=attrgetter("is_capped"), default=None)
+
+
+def _awaited_by_part(requests: Requests, faults: Sequence[FaultRecord]) -> Awaited | None:
     if not (impacts := windows_of(faults, requests)):
         return None
     now_s, deadline_s = requests.end_s, max(map(_deadline_s, impacts))

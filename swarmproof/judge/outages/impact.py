@@ -1,7 +1,8 @@
 """The outages on the users' timelines, by fault: the source of liveness, `recovery`, outages.csv and the outage bands.
 
-The window of a fault lasts until the next fault, so no failure counts twice. Every name that has succeeded before is
-examined, whatever the target was: only the users' requests show what depends on what.
+The window of a fault lasts until the next fault, so no failure counts twice. Every name that it can reach, and that has
+succeeded before, is examined: only the users' requests show what depends on what. Classes that share no fault are
+examined as if they were separate runs.
 """
 
 import math
@@ -64,15 +65,32 @@ from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.steps import tracked
 
+_BEGIN_S: Final = attrgetter("begin_s")
 _FIRST_S: Final = attrgetter("first_s")
 #: The timelines of so many names with late failures are kept for the next fault. Each covers the whole run.
 _KEPT_TIMELINES: Final = 16
 
 
+def find_outages(requests: Requests, faults: Iterable[FaultRecord], exact: UserHistory | None = None) -> "Outages":
+    """Return all outages of a run. Only runs of earlier releases need the users' history for `exact` times."""
+    parts = [Outages(*part, exact) for part in divided(requests, faults)]
+    return _JoinedOutages(requests, parts) if parts[1:] else parts[0]
+
+
+def divided(requests: Requests, faults: Iterable[FaultRecord]) -> list[tuple[Requests, list[FaultRecord]]]:
+    """Divide a run into parts that share no fault, each with its requests and the faults that can reach them."""
+    faults = [fault for fault in faults if fault.took_effect]
+    groups = FaultReach(requests.info, requests.latency).groups(faults)
+    if not any(group.classes for group in groups) or len(groups) == 1:
+        return [(requests, faults)]
+    return [(requests.of_classes(group.classes), group.faults) for group in groups]
+
+
 class Outages:
-    """All outages of a run. Only runs of earlier releases need the users' history for `exact` times."""
+    """The outages of some requests, all of which these faults can reach."""
 
     def __init__(self, requests: Requests, faults: Iterable[FaultRecord], exact: UserHistory | None = None) -> None:
         self.requests = requests
@@ -97,6 +115,15 @@ class Outages:
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
         self.beside_faults = list(beside_faults(self.incidents, self.impacts, requests))
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
+
+    @property
+    def parts(self) -> Sequence["Outages"]:
+        """The same for each part of the run that is `divided`."""
+        return [self]
+
+    def part_with(self, found: Impact | Incident) -> "Outages":
+        """Return the part in which an impact or an incident was found."""
+        return self
 
     @cached_property
     def disruptions(self) -> list[Impact]:
@@ -155,6 +182,31 @@ class Outages:
         names = self.requests.subjects.get(name, self.requests.names)
         _, failed, unanswered, _ = map(sum, zip(*(latency.outcomes(member, since) for member in names), strict=True))
         return 0 < failed < MIN_FAILURES and not unanswered and latency.outcomes(None, since)[OK] >= IN_A_ROW
+
+
+class _JoinedOutages(Outages):
+    """The outages of a run with several parts. Its `closing` is that of the part with the last fault."""
+
+    def __init__(self, requests: Requests, parts: Sequence[Outages]) -> None:
+        self.requests, self._parts = requests, parts
+        self.impacts = sorted((impact for part in parts for impact in part.impacts), key=_BEGIN_S)
+        requests.note_heals(impact.fault.healed_ns or 0 for impact in self.impacts)
+        self.incidents = sorted((found for part in parts for found in part.incidents), key=_BEGIN_S)
+        self.beside_faults = sorted((found for part in parts for found in part.beside_faults), key=_BEGIN_S)
+        self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
+        self._homes = {id(found): part for part in parts for found in (*part.impacts, *part.incidents)}
+        self.closing = self.part_with(self.impacts[-1]).closing
+
+    @property
+    def parts(self) -> Sequence[Outages]:
+        return self._parts
+
+    def part_with(self, found: Impact | Incident) -> Outages:
+        return self._homes.get(id(found), self)
+
+    @cached_property
+    def disruptions(self) -> list[Impact]:
+        return sorted((impact for part in self._parts for impact in part.disruptions), key=_BEGIN_S)
 
 
 def beside_faults(incidents: Iterable[Incident], impacts: Sequence[Impact], requests: Requests) -> Iterator[Incident]:

@@ -80,7 +80,7 @@ def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[I
     streams = latency.evidence.streams
     for stall in (
         stall
-        for name in interruptible(streams.by_name)
+        for name in interruptible(list(filter(requests.has_name, streams.by_name)))
         for stall in find_stalls(streams, name, generator=latency.evidence.stalls)
     ):
         if not demand.may_have_stalled(int(stall.begin_s), int(stall.end_s)):

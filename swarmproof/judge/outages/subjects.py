@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cached_property, partial
 from typing import Final
 
@@ -40,6 +40,8 @@ class Requests:
 
     def __init__(self, latency: LatencyStore, info: RunInfo, end_s: float | None = None) -> None:
         self.latency, self.info, self.load = latency, info, info.load
+        #: The classes whose requests these are; None for all.
+        self._classes: Collection[str] | None = None
         self.end_s = latency.span().end_s if end_s is None else end_s
         self.planned = PlannedWork(self.load, latency)
         #: For outages without a fault. Each `Impact` has its own.
@@ -64,10 +66,27 @@ class Requests:
         ):
             self._answered = []  # the users only listen, so their pushes show whether the server works
 
+    def of_classes(self, classes: Collection[str]) -> "Requests":
+        """Return the requests of these user classes."""
+        latency = self.latency
+        view = latency.restricted_to([source for source in latency.sources() if source[0] in classes])
+        view.refused = latency.refused.of_senders(classes)
+        requests = Requests(view, self.info, self.end_s)
+        requests._classes = classes
+        return requests
+
+    def has_class(self, class_name: str) -> bool:
+        return self._classes is None or class_name in self._classes
+
+    def has_name(self, name: str) -> bool:
+        """For what the evidence has by name, such as streams. It is that of the whole run."""
+        return self._classes is None or name in self.names
+
     @cached_property
     def interruptions(self) -> list[Interruption]:
         """The periods in which users were not served."""
-        return [row for row in self.latency.evidence.interruptions.rows() if not row.name.startswith(_ATTACKS)]
+        rows = self.latency.evidence.interruptions.rows()
+        return [row for row in rows if self.has_class(row.class_name) and not row.name.startswith(_ATTACKS)]
 
     def subject_of(self, name: str) -> str:
         """Return the route of a name if other names share it. A tolerance may name either."""

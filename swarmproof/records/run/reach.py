@@ -12,7 +12,7 @@ class's server is unknown or it uses several, and in the runs of releases up to 
 """
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -32,6 +32,19 @@ class Server(NamedTuple):
 
     #: None for one outside the plan.
     target: TargetInfo | None
+    #: Each `host:port` of one outside the plan.
+    addresses: tuple[str, ...] = ()
+
+    @property
+    def member_names(self) -> list[str]:
+        return [member.name for member in self.target.members] if self.target else []
+
+
+class Group(NamedTuple):
+    """User classes, and the faults that can reach any of them."""
+
+    classes: set[str]
+    faults: list[FaultRecord]
 
 
 class FaultReach:
@@ -52,10 +65,28 @@ class FaultReach:
         senders = self.senders_of(name)
         return [fault for fault in faults if not senders or any(self.reaches_class(fault, one) for one in senders)]
 
+    def faults_of_task(self, faults: Iterable[FaultRecord], name: str) -> list[FaultRecord]:
+        """Return those of these faults that can reach any class which runs a task."""
+        classes = [class_name for class_name, account in self._accounts.items() if name in account.tasks]
+        return [fault for fault in faults if not classes or any(self.reaches_class(fault, one) for one in classes)]
+
     def faults_of_service(self, faults: Iterable[FaultRecord], name: str) -> list[FaultRecord]:
         """Return those of these faults that can reach a target, or one of its members."""
         target = self._homes.get(name) or next((one for one in self._info.targets if one.name == name), None)
         return [fault for fault in faults if target is None or self._reaches_server(fault, Server(target))]
+
+    def groups(self, faults: Sequence[FaultRecord]) -> list[Group]:
+        """Divide the classes and the faults so that no fault reaches beyond its group. One group may lack faults."""
+        classes = {sender for sender, _ in self._latency.sources()} | self._accounts.keys()
+        groups: list[Group] = []
+        for place, fault in enumerate(faults):
+            reached = {name for name in classes if self.reaches_class(fault, name)}
+            apart = [group for group in groups if group.classes.isdisjoint(reached)]
+            reached.update(*(group.classes for group in groups if group not in apart))
+            together = [one for one in faults[: place + 1] if not any(one in group.faults for group in apart)]
+            groups = [*apart, Group(reached, together)]
+        spared = classes.difference(*(group.classes for group in groups))
+        return [*groups, Group(spared, [])] if spared else groups
 
     def reaches_class(self, fault: FaultRecord, class_name: str) -> bool:
         server = self.server_of_class(class_name)
@@ -69,6 +100,12 @@ class FaultReach:
     def server_of_class(self, class_name: str) -> Server | None:
         """Return None if its server is unknown, or it uses several."""
         return self._servers.get(class_name)
+
+    def servers_behind(self, subjects: Iterable[str]) -> list[Server] | None:
+        """Return the only servers that these request names or classes can have involved; None if there may be more."""
+        classes = {sender for subject in subjects for sender in self.senders_of(subject) or [subject]}
+        servers = [server for server in map(self.server_of_class, classes) if server and self._calls_no_target(server)]
+        return servers if servers and len(servers) == len(classes) else None
 
     def senders_of(self, name: str) -> set[str]:
         """Return the classes that have sent a request name. "" stands for requests from outside any user."""
@@ -88,7 +125,7 @@ class FaultReach:
         named = [target for target in targets if account.addresses & addresses_in_host(target.address)]
         if not named:
             uses_target = any(account.ports & _ports_of(target) for target in targets)
-            return None if uses_target else Server(None)
+            return None if uses_target else Server(None, tuple(sorted(account.addresses)))
         target, *others = named
         has_further_addresses = not account.addresses <= addresses_in_host(target.address)
         uses_several = others or has_further_addresses or not account.ports <= _ports_of(target)
@@ -102,6 +139,12 @@ class FaultReach:
         if server.target and server.target.is_standalone:
             return False
         return not all(map(self._is_known_only_to_load, victims))
+
+    def _calls_no_target(self, server: Server) -> bool:
+        if server.target and server.target.is_standalone:
+            return True
+        others = (target for target in self._info.targets if target is not server.target)
+        return all(target.is_standalone and self._is_known_only_to_load(target) for target in others)
 
     def _standalone_victims(self, fault: FaultRecord) -> list[TargetInfo]:
         """Return the targets that it hit; none unless all of them are standalone."""

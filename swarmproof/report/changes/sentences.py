@@ -33,7 +33,7 @@ def slowdown_text(row: Row, change: Change, subject: str = "") -> str:
 
 
 def _requests(table: ChangeTable) -> list[Row]:
-    return [row for row in table.rows if row.kind not in (Kind.TASK, Kind.CONNECTION)]
+    return [row for row in table.rows if row.is_reached and row.kind not in (Kind.TASK, Kind.CONNECTION)]
 
 
 def _clauses(table: ChangeTable, fault: str) -> Iterator[str]:

@@ -11,6 +11,7 @@ from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.report.changes.detection import (
     FACTOR,
     Change,
@@ -70,6 +71,8 @@ class Row:
     final_p50_us: float | None = None
     #: Whether it was not seen to work again after a fault, for all of its users or for some.
     not_recovered: bool = False
+    #: False if no fault can reach it. It then has figures, but no changes.
+    is_reached: bool = True
 
     def major(self, *measures: Measure) -> Change | None:
         """Return the largest major change of these measures."""
@@ -89,12 +92,20 @@ class ChangeTable:
         return DURING in self.phases_s
 
 
-def change_table(store: LatencyStore, faults: Sequence[FaultRecord], slowdowns: Sequence[Slowdown] = ()) -> ChangeTable:
-    """Measure and compare every name. It is empty if no request was recorded."""
+def change_table(
+    store: LatencyStore,
+    faults: Sequence[FaultRecord],
+    slowdowns: Sequence[Slowdown] = (),
+    reach: FaultReach | None = None,
+) -> ChangeTable:
+    """Measure every name, and compare those that a fault can reach. It is empty if no request was recorded."""
     if not store.seconds():
         return ChangeTable()
-    comparison = _Comparison(store, [fault for fault in faults if fault.took_effect], slowdowns)
+    faults = [fault for fault in faults if fault.took_effect]
+    comparison = _Comparison(store, faults, slowdowns)
     rows = [comparison.row(*subject) for subject in interruptible(subjects_of(store))]
+    if reach and faults:
+        rows = [row if _is_reached(row, faults, reach) else replace(row, changes=(), is_reached=False) for row in rows]
     rare = [row.name for row in rows if _is_rare(row)]
     if rare[1:]:
         combined = comparison.row(some(len(rare), "rare request name"), Kind.COMBINED, series_of(store, rare))
@@ -105,8 +116,13 @@ def change_table(store: LatencyStore, faults: Sequence[FaultRecord], slowdowns: 
     return ChangeTable(lengths_s, tuple(sorted(rows, key=_importance, reverse=True)))
 
 
+def _is_reached(row: Row, faults: Sequence[FaultRecord], reach: FaultReach) -> bool:
+    faults_of = reach.faults_of_task if row.kind is Kind.TASK else reach.faults_of_name
+    return bool(faults_of(faults, row.name))
+
+
 def _is_rare(row: Row) -> bool:
-    if row.kind is not Kind.REQUEST or BEFORE not in row.phases or row.major(*Measure):
+    if row.kind is not Kind.REQUEST or not row.is_reached or BEFORE not in row.phases or row.major(*Measure):
         return False
     return 0 < min(row.phases[BEFORE].count, row.phases[DURING].count) < ENOUGH
 
@@ -131,6 +147,7 @@ def _importance(row: Row) -> tuple[float, ...]:
     is_request = row.kind is Kind.REQUEST and median_us > 0
     waits_us = (row.phases[change.phase].max_us or 0 for change in row.changes if change.measure is Measure.WAITS)
     return (
+        row.is_reached,
         row.not_recovered,
         is_major,
         rank,

@@ -4,6 +4,7 @@ import contextlib
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -12,6 +13,8 @@ from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.logs import ExampleLogs
 from swarmproof.records.examples.selection import words_of
 from swarmproof.records.examples.stored import MAX_EXAMPLES, PRIVATE_EXAMPLES, Example
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of
@@ -62,6 +65,27 @@ def examples_view(
             for first, *others in ordered
         ],
     }
+
+
+def within_reach(
+    examples: Sequence[Example], logs: ExampleLogs, reach: FaultReach, faults: Sequence[FaultRecord]
+) -> tuple[list[Example], ExampleLogs]:
+    """Return the examples without a fault that cannot reach them, and the logs without those of other servers."""
+    kept, its_logs = [], dict(logs)
+    for example in interruptible(examples):
+        reaching = reach.faults_of_name(faults, example.operation)
+        is_unreached = len(reaching) < len(faults) and example.fault not in map(_title_of, reaching)
+        kept.append(replace(example, fault="", is_after_heal=False) if is_unreached else example)
+        if servers := reach.servers_behind([example.operation]):
+            members = {name for server in servers for name in server.member_names}
+            its_logs[example.at_ns] = {
+                name: lines for name, lines in logs.get(example.at_ns, {}).items() if name in members
+            }
+    return kept, its_logs
+
+
+def _title_of(fault: FaultRecord) -> str:
+    return FaultPeriod.of(fault).title
 
 
 def _without_passing_redirects(

@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, WORKER_LOG
 from swarmproof.core.portable.text import shell_command
 from swarmproof.judge.finding import Finding
@@ -12,8 +13,10 @@ from swarmproof.judge.kinds.spelling import spell_options
 from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.questions import LIMITS, RECOVERY
 from swarmproof.records.run.invocation import Way
+from swarmproof.records.run.reach import Server
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.commands import plan_source, try_arguments
+from swarmproof.report.topics.servers import servers_of_findings
 from swarmproof.report.topics.waiting import waiting_of
 
 #: The start of `TRY`, of what `try_repeatedly` returns, and of the other commands that need the run's plan or records.
@@ -27,7 +30,10 @@ _LOGS_NAMED: Final = 5
 
 def completed(step: str, contents: Contents) -> str:
     """Return a step that can be followed as it is written, in the way of running that made the run."""
-    concerned = _concerned(step, contents)
+    findings = _findings_with(step, contents)
+    servers = servers_of_findings(findings, contents) or []
+    concerned = _concerned(findings, servers, contents)
+    step = step.replace(SERVER_LOG, _log_of_outside(servers))
     if SEE_EXAMPLES in step and not contents.failure_examples:
         step = step.replace(f"{SEE_EXAMPLES}, or run ", "run ").replace(SEE_EXAMPLES, SEE_REQUESTS)
     if not _has_plan_file(contents):
@@ -106,13 +112,27 @@ def _paths(folder: Path, names: Collection[str]) -> str:
     return str(folder / (f"{{{listed}}}" if len(names) > 1 else listed) / "log")
 
 
-def _concerned(step: str, contents: Contents) -> set[str]:
-    """Return the processes that the findings with this step are about."""
+def _log_of_outside(servers: Sequence[Server]) -> str:
+    """Return the words for `SERVER_LOG`. The run has no log of a server that it did not start."""
+    addresses = sorted({address for server in servers for address in server.addresses})
+    if not addresses:
+        return SERVER_LOG
+    outside = f"the log of the server at {name_some(addresses)}"
+    return f"{SERVER_LOG} and {outside}" if any(server.target for server in servers) else outside
+
+
+def _findings_with(step: str, contents: Contents) -> list[Finding]:
+    """Return the findings whose next step is this one, if it is about a log."""
     answers = contents.result.decision.answers.values() if contents.result.decision else ()
     steps = ((found, found.next_step or kind_of(found.kind).remedy) for answer in answers for found in answer.findings)
-    findings = [found for found, its_step in steps if "log" in its_step and its_step in step]
+    return [found for found, its_step in steps if "log" in its_step and its_step in step]
+
+
+def _concerned(findings: Sequence[Finding], servers: Sequence[Server], contents: Contents) -> set[str]:
+    """Return the processes that these findings are about."""
     members = {member.name for target in contents.info.targets for member in target.members}
-    return members & {found.subject for found in findings} or _members_with_waits(findings, contents)
+    of_servers = {name for server in servers for name in server.member_names}
+    return members & {found.subject for found in findings} or of_servers or _members_with_waits(findings, contents)
 
 
 def _members_with_waits(findings: Sequence[Finding], contents: Contents) -> set[str]:

@@ -185,6 +185,8 @@ def recovery_time_text(contents: Contents) -> str:
     which = "the requests" if time.too_rare else "every request"
     if any(found.kind in (FAILED_CLASS, FAILED_NAME) for found in contents.stored.observations):
         which = "the requests that had worked before"
+    if _had_trouble_beyond_reach(contents):
+        which = f"the requests that {'the faults' if faults[1:] else 'the fault'} could reach"
     length, notes = seconds_text(slowest.after_s), [why_imprecise(slowest)]
     speed = ", and most at normal speed," * (slowest.imprecision == Imprecision.SLOWDOWN)
     text = f"{which} worked again{speed} within {length}"
@@ -209,6 +211,14 @@ def recovery_time_text(contents: Contents) -> str:
     if time.is_unplanned:
         text += f"; a recovery limit also counts an outage without a fault, of up to {seconds_text(time.after_s)}"
     return text
+
+
+def _had_trouble_beyond_reach(contents: Contents) -> bool:
+    """Whether a name that no fault can reach has failed, or had an outage."""
+    reach, faults, latency = contents.reach, injected(contents), contents.latency
+    observed = {found.subject for found in contents.stored.observations}
+    troubled = (name for name in latency.operations() if name in observed or any(latency.outcomes(name)[1:3]))
+    return any(not reach.faults_of_name(faults, name) for name in troubled)
 
 
 def elections_text(contents: Contents) -> str:

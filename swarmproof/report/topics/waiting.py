@@ -29,8 +29,10 @@ from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.reach import Server
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.report.numbers import count, in_words, some
+from swarmproof.report.topics.servers import servers_of_findings, servers_of_limit
 from swarmproof.targets.stores.activity import StoreActivity
 
 if TYPE_CHECKING:
@@ -74,8 +76,11 @@ def waiting_or_problem(find: Callable[[], Waiting | None]) -> Waiting | None:
 def _first_waiting(contents: "Contents") -> Waiting | None:
     if contents.hops is None or not contents.hops.rows:
         return None
-    for question, is_missed_limit in _questions(contents):
-        waiting = find_waiting(contents.hops, question)
+    for question, is_missed_limit, servers in _questions(contents):
+        services = {server.target.name for server in servers or () if server.target}
+        if servers and not services:  # the sockets of a server outside the plan are not watched
+            continue
+        waiting = find_waiting(contents.hops.into(services) if services else contents.hops, question)
         if waiting is not None and (waiting.path or is_missed_limit):
             return None if _awaited_no_reply(contents, question, waiting) else waiting
     return None
@@ -99,24 +104,28 @@ def _awaited_no_reply(contents: "Contents", question: Question, waiting: Waiting
     return max(max(waits_us, default=0) / US_PER_S, evidence.longest_blocked_s) + BLOCKED_AFTER_S < figures.oldest_s
 
 
-def _questions(contents: "Contents") -> Iterator[tuple[Question, bool]]:
-    """Yield what has failed or is undecided, the most important first, and whether it is a missed time limit."""
+def _questions(contents: "Contents") -> Iterator[tuple[Question, bool, list[Server] | None]]:
+    """Yield what has failed or is undecided, the most important first.
+
+    Each comes with whether it is a missed time limit, and with the only servers that it can be about, if known.
+    """
     if (decision := contents.result.decision) is None:
         return
     load, faults = load_period(contents), fault_periods(contents)
     fault_ns = min((begin_ns for begin_ns, _ in faults), default=None)
-    kinds = {found.kind for found in decision.answers[RECOVERY_QUESTION].findings if found.effect in FAILING}
+    findings = [found for found in decision.answers[RECOVERY_QUESTION].findings if found.effect in FAILING]
     results = {result.limit: result for result in contents.stored.check("thresholds").limits.results}
     limits = [limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit)]
     failed = [(limit, result) for limit in limits if (result := results.get(str(limit))) and not result.holds]
-    if not kinds.isdisjoint(_AT_THE_END):
-        yield Question(load, fault_ns=fault_ns), False
-    if LATE_RECOVERY in kinds or any(limit.metric == RECOVERY and result.holds is False for limit, result in failed):
-        yield Question(load, [(fault_ns or load[0], load[1])], fault_ns=fault_ns), False
+    if at_the_end := [found for found in findings if found.kind in _AT_THE_END]:
+        yield Question(load, fault_ns=fault_ns), False, servers_of_findings(at_the_end, contents)
+    is_late = any(found.kind == LATE_RECOVERY for found in findings)
+    if is_late or any(limit.metric == RECOVERY and result.holds is False for limit, result in failed):
+        yield Question(load, [(fault_ns or load[0], load[1])], fault_ns=fault_ns), False, None
     for limit, result in sorted(failed, key=lambda pair: pair[1].holds is None):
         is_time = limit.is_upper and limit.is_of_distribution and result.measured is not None
         if is_time and (question := _of_limit(contents, limit, load, fault_ns)):
-            yield question, result.holds is False
+            yield question, result.holds is False, servers_of_limit(limit, contents)
 
 
 def _of_limit(contents: "Contents", limit: Limit, load: Period, fault_ns: int | None) -> Question | None:

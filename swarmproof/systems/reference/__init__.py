@@ -11,6 +11,7 @@ _server = partial(
     capabilities={CLOCK},
     plans=Path(__file__).with_name("plans"),
     limits_connections=True,
+    is_standalone=True,
 )
 _ECHO = ("websocket_echo", "mixed:echo-host", "hostile:echo-host")
 

@@ -8,6 +8,7 @@ from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.outages.deadline import Deadline
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.run.run_info import RunInfo
 
 S = 10**9
@@ -23,4 +24,5 @@ def test_only_a_majority_is_noted(failures, notes):
     kill = FaultPeriod("kill", 1004 * S, 1004 * S, 1006 * S)
     deadlines = {kill: Deadline(5, "", kill.healed_ns)}
     case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], deadlines=deadlines, impacts=[])
+    case.faults, case.reach = [], FaultReach(case.info, store)
     assert ["tolerate failures" in one.next_step for one in failed_requests(case)] == [True] * notes

@@ -43,6 +43,7 @@ from swarmproof.judge.outages.detection import (
     Outage,
     State,
 )
+from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
@@ -240,6 +241,8 @@ def _shown_recovery(
         finding = Finding.of(NAME, VALID, f"{plural(len(working), 'request name')} worked {when}")
         shortage = case.outages.closing.shortage
         return finding, [_observation_of(_unproven(case, shortage))] if shortage else []
+    if not any(part.impacts and part.requests.latency.sources() for part in case.outages.parts) and latency.sources():
+        return Finding.of(NAME, VALID, "no user class was pointed at a server that a fault hit"), []
     if only_holds(latency):
         finding = Finding.of(NAME, VALID, "the users' connections were counted after the faults")
         text = "no fault dropped a connection, and an idle connection does not show that its server works"
@@ -335,17 +338,19 @@ def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], 
 
 def _too_rare(case: Case) -> list[str]:
     """Return the names that showed neither a recovery nor the lack of one."""
-    if not case.impacts:
-        return []
-    requests, last = case.outages.requests, case.impacts[-1]
-    rare = {incident.name for incident in case.outages.incidents if incident.symptom == TOO_RARE}
+    return sorted({name for part in case.outages.parts if part.impacts for name in _too_rare_in(part)})
+
+
+def _too_rare_in(part: Outages) -> set[str]:
+    requests, last = part.requests, part.impacts[-1]
+    rare = {incident.name for incident in part.incidents if incident.symptom == TOO_RARE}
     rare |= {name for name, outage in last.outages.items() if outage.state is State.UNTRIED}
-    for name in requests.working(case.impacts[0].first):
+    for name in requests.working(part.impacts[0].first):
         is_flowing = bool(requests.latency.evidence.streams.flowing_seconds(name))
         if requests.latency.outcomes(name, last.first)[OK] < IN_A_ROW and not is_flowing:
             rare.add(name)
     rare = {name for name in rare if not requests.counts_only_failures(name)}
-    return sorted(rare - {name for name, outage in last.outages.items() if outage.state in (State.FAILS, State.OPEN)})
+    return rare - {name for name, outage in last.outages.items() if outage.state in (State.FAILS, State.OPEN)}
 
 
 def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
@@ -416,7 +421,7 @@ def _failed_recovery(case: Case, names: set[str]) -> Finding:
 
 def _only_failing(case: Case, impact: Impact) -> Iterator[str]:
     """Yield the names that only failed after the deadline. Alone, a rare one would prove nothing."""
-    requests = case.outages.requests
+    requests = case.outages.part_with(impact).requests
     for name in requests.subjects.keys() & requests.working(impact.first):
         outcomes = requests.latency.outcomes(name, int(impact.deadline_s))
         if outcomes[FAILED] and not outcomes[OK] and not requests.expects_no_recovery(name):

@@ -105,7 +105,7 @@ def of_impacts(case: Case) -> Iterator[Observation]:
 
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     """Return a clause about a name that did not recover in time, or is not known to have."""
-    last, end_s = case.impacts[-1], case.outages.requests.end_s
+    last, end_s = case.outages.part_with(impact).impacts[-1], case.outages.requests.end_s
     timeout = f"a timeout well below {impact.bound_s:g} s ({_TIMEOUTS})"
     if cause := outage.script_cause:
         if cause.omission is Omission.TIMEOUT:
@@ -303,10 +303,11 @@ def of_incidents(case: Case, incidents: Sequence[Incident]) -> Iterator[Observat
 
 def _unexcused_s(case: Case, incident: Incident) -> float:
     """Return how long an outage lasted beside the faults, each of which has a separate deadline."""
-    pending = (impact.begin_s for impact in case.impacts if impact.deadline_s > incident.end_s)
+    impacts = case.outages.part_with(incident).impacts
+    pending = (impact.begin_s for impact in impacts if impact.deadline_s > incident.end_s)
     until_s = min([incident.last_s, case.outages.requests.end_s, *pending])
     since_s = min(incident.first_s, incident.series_s)
-    for impact in case.impacts:
+    for impact in impacts:
         if impact.begin_s < since_s + case.recovery_bound_s:
             since_s = max(since_s, impact.healed_s)
     return until_s - since_s
@@ -377,7 +378,7 @@ def _was_only_rejected(case: Case, incident: Incident) -> bool:
 
 
 def _follows_fault(case: Case, incident: Incident) -> bool:
-    return any(impact.begin_s <= incident.first_s for impact in case.impacts)
+    return any(impact.begin_s <= incident.first_s for impact in case.outages.part_with(incident).impacts)
 
 
 def _are_rejected(case: Case, subjects: Sequence[str], impact: Impact | None = None) -> bool:

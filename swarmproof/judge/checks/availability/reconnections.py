@@ -27,7 +27,7 @@ def reconnections(case: Case) -> Iterator[Reconnection]:
     windows = joined((impact.first, impact.deadline_s) for impact in case.impacts)
     for name, account in holding_classes(case.outages.requests.latency).items():
         dropped = account.connections.dropped
-        for impact in case.impacts:
+        for impact in (impact for impact in case.impacts if case.reach.reaches_class(impact.fault, name)):
             if seconds := [at_s for at_s in dropped if impact.first <= at_s < min(impact.stop, impact.deadline_s)]:
                 back_s = reconnected_in(account, impact.first, max(seconds))
                 is_late = back_s is None or not any(begin <= impact.first and back_s <= end for begin, end in windows)

@@ -138,7 +138,7 @@ def _with_deadline(
     if observation.kind in _WITHOUT_DEADLINE:
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
-    within_s, windows = case.recovery_bound_s, accounting.windows
+    within_s, windows = case.recovery_bound_s, accounting.windows_for(observation.subject)
     # What was broken before a fault is not that fault's doing.
     missed = [end for begin, end, _ in windows if begin <= from_ns <= end < to_ns]
     if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:

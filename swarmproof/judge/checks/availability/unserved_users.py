@@ -13,7 +13,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
-from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
+from swarmproof.judge.outages.detection import UNPLANNED, Impact, State, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.judge.verdict import plural
@@ -71,7 +71,7 @@ def awaited_pushes(case: Case) -> Iterator[tuple[str, Message]]:
             name = case.outages.requests.subject_of(row.name)
             share = f"{users} of {plural(max(impact.users.present, users), 'user')}"
             share = "visitors" if _are_visitors(case, row) else share
-            text = f"{share} got no '{name}' after the {'fault' if case.impacts else 'outage'}"
+            text = f"{share} got no '{name}' after the {'outage' if impact.fault.kind == UNPLANNED else 'fault'}"
             step = f"let the load last longer: these pushes had come up to {row.usual_s:.1f} s apart"
             yield name, Message(f"{text}, and the load ended too early to tell whether it was lost", step)
 

@@ -129,7 +129,7 @@ def _of_visits(case: Case, classes: Sequence[ClassLoad]) -> Iterator[Observation
     for user_class in (user_class for user_class in classes if user_class.recorded.visit_ends):
         recorded, accounting, ends = user_class.recorded, Accounting(case), Counter[UserEnd]()
         for end, count in recorded.visit_ends.items():
-            failure = Observation(FAILED_REQUESTS, "", "", end.second * NS_PER_S)
+            failure = Observation(FAILED_REQUESTS, user_class.name, "", end.second * NS_PER_S)
             if end.cause in _WHY_ENDED and not (user_class.has_run_tasks and accounting.fault_behind(failure)):
                 ends[end] = count
         if not ends:

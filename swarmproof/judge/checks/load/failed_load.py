@@ -285,11 +285,11 @@ class FailedLoad:
 
     def _only_met_faults(self, name: str) -> bool:
         """Whether a name failed only during faults that then ended, as a rare task or a second login can."""
-        faults, end_s = self._case.fault_periods, self._latency.span().end_s
+        faults, end_s = self._case.reach.faults_of_name(self._case.faults, name), self._latency.span().end_s
         periods = [
             (fault.requested_ns // NS_PER_S, fault.healed_ns // NS_PER_S + RELAPSE_S)
             for fault in faults
-            if fault.healed_ns is not None and fault.healed_ns / NS_PER_S < end_s
+            if fault.took_effect and fault.healed_ns is not None and fault.healed_ns / NS_PER_S < end_s
         ]
         seconds = [
             at_s for at_s, _, counts in self._latency.counts_by_second(name) if counts[FAILED] or counts[UNKNOWN]

@@ -15,7 +15,6 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background, stray_shares
 from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
 from swarmproof.judge.outages.users.progress import ordinary_steps
-from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.service.interruptions import Interruption, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
@@ -33,11 +32,12 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     load = requests.latency.evidence.load
     if not (classes := set(filter(load.is_attributed, load.classes))):
         return
-    running = sum((load.classes[name].running for name in classes), Counter[int]())
+    running = sum((load.classes[name].running for name in filter(requests.has_class, classes)), Counter[int]())
     # The interruptions of visitors are those of their slots. They show a lasting harm, but count nobody.
     staying = {name: load.classes[name] for name in classes if not load.classes[name].counts_failed_visits}
     present = sum((account.running for account in staying.values()), Counter[int]())
-    unserved = sum((account.unserved & account.running for account in staying.values()), Counter[int]())
+    concerned = [account for name, account in staying.items() if requests.has_class(name)]
+    unserved = sum((account.unserved & account.running for account in concerned), Counter[int]())
     active = sum(account.active_users for account in staying.values())  # a rate may leave many without a task
     windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
     names: dict[str, list[str]] = defaultdict(list)
@@ -67,7 +67,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
         impact.unserved = list(_unserved(impact, fates[window], staying))
         impact.waiting = list(_waiting(fates[window]))
         counted = [fate for fate in judged if fate.row.class_name in staying]
-        users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, load)
+        users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, requests)
         impact.users = users | UserRecovery(present=max(min(users.present, active or users.present), users.affected))
         _add_bounds(window, fates[window], requests, impacts[0].begin_s)
 
@@ -114,9 +114,12 @@ def _unserved_at_once(impact: Impact, unserved: Counter[int]) -> int:
     return peak - min(unserved[at_s] for at_s in range(impact.first - 1, max(impact.stop - 1, impact.first)))
 
 
-def _count_visits(impact: Impact, load: LoadAccount) -> UserRecovery:
+def _count_visits(impact: Impact, requests: Requests) -> UserRecovery:
     """Count the visits that failed from the fault until its deadline, or until its outage ended if that was later."""
-    accounts = [account for account in load.classes.values() if account.counts_failed_visits]
+    classes = requests.latency.evidence.load.classes
+    accounts = [
+        account for name, account in classes.items() if account.counts_failed_visits and requests.has_class(name)
+    ]
     ends_s = (max(outage.end_s, outage.timed_out_s) for outage in impact.outages.values())
     seconds = range(impact.first, min(int(max([impact.deadline_s, *ends_s])) + 1, impact.stop))
     return UserRecovery(

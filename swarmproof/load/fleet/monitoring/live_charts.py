@@ -7,7 +7,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.charts import COLUMNS, PERIODS, Chart, periods_cell, time_axis
-from swarmproof.judge.outages.impact import Outages
+from swarmproof.judge.outages.impact import find_outages
 from swarmproof.judge.outages.periods import Period
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.judge.outages.subjects import Requests
@@ -61,7 +61,7 @@ class LiveCharts:
         faults = [fault for fault in faults if until_s is None or fault.requested_ns < until_s * NS_PER_S]
 
         def find() -> tuple[_Rows, list[Period]]:
-            found = Outages(Requests(self.store, RunInfo.from_json(facts), until_s), faults)
+            found = find_outages(Requests(self.store, RunInfo.from_json(facts), until_s), faults)
             impacts = interruptible(found.impacts)
             rows = {impact.fault.id: {PERIODS: periods_cell(impact.downtime)} for impact in impacts}
             return rows, joined((one.begin_s, one.end_s) for one in found.unplanned if not one.is_doubtful)

@@ -41,10 +41,12 @@ from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.plain_text import write_csv
 from swarmproof.records.run import old_texts
+from swarmproof.records.run.reach import FaultReach
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import REPORT_HTML
 from swarmproof.report.pages.locust_sections import locust_sections, tables_html
 from swarmproof.report.pages.page import TEMPLATES, render
-from swarmproof.report.topics.examples import examples_view
+from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.services import fault_logs
 from swarmproof.targets.runtime.control import ControlError
 
@@ -239,7 +241,9 @@ def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
     def examples() -> Response:
         if live.run is None:
             raise BadRequest("no test has started", 404)
-        return _fresh(jsonify(examples_view(live.run, live.examples(), read_example_logs(live.run), live.start_ns)))
+        reach = FaultReach(RunInfo.from_json(live.facts()), live.store)
+        shown = within_reach(live.examples(), read_example_logs(live.run), reach, live.faults())
+        return _fresh(jsonify(examples_view(live.run, *shown, live.start_ns)))
 
     @route("/swarmproof/hops")
     def hops() -> Response:
