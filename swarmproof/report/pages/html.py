@@ -36,7 +36,7 @@ from swarmproof.report.stored_verdict import Coverage, StoredObservation
 from swarmproof.report.summary import QUESTIONS, summary_of
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
 from swarmproof.report.topics.commands import repeat_command, repeat_notes
-from swarmproof.report.topics.examples import examples_view
+from swarmproof.report.topics.examples import examples_view, within_reach
 from swarmproof.report.topics.failures import failure_rows
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.ledgers import delay_series, ledger_section
@@ -136,8 +136,7 @@ def _without_plotly(contents: Contents) -> str:
         failures=[(count(number), operation, text) for number, operation, text in failure_rows(contents.failures)],
         examples=examples_view(
             contents.run,
-            contents.failure_examples,
-            read_example_logs(contents.run),
+            *within_reach(contents.failure_examples, read_example_logs(contents.run), contents.reach, contents.faults),
             contents.start_ns or 0,
             contents.latency.evidence.interruptions.rows(kinds={InterruptionKind.REDIRECT}),
         ),
