@@ -5,7 +5,7 @@ The history is read once, in chunks. Only a histogram for each name and period i
 
 from bisect import bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
@@ -20,7 +20,7 @@ from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.histories.timings import Timing, read_timings
 from swarmproof.records.measurements.histogram import Histogram, merge, supports
-from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.leadership import Leader
@@ -199,12 +199,21 @@ def _damage_in(damaged: Collection[str]) -> str:
 def _read(run: RunDirectory, latency: LatencyStore, sums: _Sums) -> str:
     """Read the history into `sums`, and return why they cannot be used, or ""."""
     try:
-        sums.read(read_timings(run))
+        sums.read(_with_rows_for_not_done(read_timings(run), latency))
     except (HistoryError, RunDirectoryError, OSError, OverflowError, TypeError, ValueError):
         return "the history cannot be read"
     if any(count < latency.summary(name).count for name, count in sums.recorded.items()):
         return "the history lacks some of the requests"
     return ""
+
+
+def _with_rows_for_not_done(timings: Iterable[Timing], latency: LatencyStore) -> Iterator[Timing]:
+    """The history stores what was answered but not done as a failure. It is that, if its name never really failed."""
+    rows = {name.removesuffix(f" {NOT_DONE_SUFFIX}"): name for name in latency.operations() if NOT_DONE_SUFFIX in name}
+    rows = {name: row for name, row in rows.items() if not latency.outcomes(name)[FAILED]}
+    for timing in timings:
+        is_not_done = timing.outcome == FAILED and timing.name in rows
+        yield timing._replace(name=rows[timing.name], outcome=OK) if is_not_done else timing
 
 
 def _rows(

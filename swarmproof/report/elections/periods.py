@@ -45,7 +45,7 @@ def leader_kills(faults: Sequence[FaultRecord], leaders: Sequence[Leader], info:
         if cluster is not None and len(cluster.members) == 1:
             continue
         changes = [change for change in leaders if cluster is not None and change.cluster == cluster.name]
-        if (elected_ns := _elected_ns(fault, leader, changes)) is not None:
+        if (elected_ns := _elected_ns(fault, leader, changes)) is not None and elected_ns < last_ns:
             yield Kill(fault, elected_ns, Until.NEW_LEADER)
         elif fault.healed_ns is not None and fault.healed_ns < last_ns:
             yield Kill(fault, fault.healed_ns, Until.HEALED)

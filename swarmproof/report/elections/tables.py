@@ -65,7 +65,8 @@ def _notes(election: Election) -> list[str]:
     if names := [row.name for row in rows if row.includes_not_done]:
         notes.append(f"the failures of {name_some(names)} include those that the store answered with 'not done'")
     if election.unfinished:
-        notes.append(f"not counted: {some(election.unfinished, 'request')} that began in that time and never ended")
+        unfinished = some(election.unfinished, "request")
+        notes.append(f"not counted: {unfinished} that began in that time and had not ended when the users stopped")
     return notes
 
 

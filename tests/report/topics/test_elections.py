@@ -79,7 +79,8 @@ def write(root, sent, faults, *, targets=(RAFT, ENVELOPE), has_due=True, model="
             elif one.status != "never":
                 log.complete(identity, one.status, return_ns=one.end + shift)
             if one.status != "never":
-                recorder.record(f"{model} {one.op}", one.due, one.sent, one.end, OUTCOMES.get(one.status, OK))
+                row = f"{model} {one.op}" + " (not done)" * (model != "kv" and one.status == "unmet")
+                recorder.record(row, one.due, one.sent, one.end, OUTCOMES.get(one.status, OK))
                 recorder.record("envelope echo", one.due, one.sent, one.end)
         keys.close()
         events.close()
@@ -157,6 +158,21 @@ def test_without_a_new_leader_the_period_lasts_as_long_as_the_fault(tmp_path, is
     assert (election.until, election.length_s) == (until, length_s)
     during = [one for one in sent if overlaps(one, kill.requested_ns, kill.requested_ns + length_s * S)]
     assert astuple(election.rows[-1].during) == expected(during)
+
+
+def test_a_leader_that_came_after_the_load_did_not_end_its_election(tmp_path):
+    run = write(tmp_path, requests(50), [replace(fault(1, 19.0, START), figures={"new_leader_s": 4.0})])
+    assert [(one.until, one.length_s) for one in read_contents(run).elections] == [(Until.END_OF_LOAD, 1)]
+
+
+@pytest.mark.parametrize("has_failures", [False, True])
+def test_events_that_were_not_done_have_their_row_unless_they_look_like_failures(tmp_path, has_failures):
+    at = START + 4 * S + MS
+    sent = [Request("acquire", at, at, at + MS, status) for status in ("ok", "unmet", *["fail"] * has_failures)]
+    (election,) = read_contents(write(tmp_path, sent, [fault(1, 4.0, START)], model="lock")).elections
+    found = [(row.name, row.during.count, row.during.failed, row.includes_not_done) for row in election.rows[:2]]
+    apart = [("lock acquire", 1, 0, False), ("lock acquire (not done)", 1, 0, False)]
+    assert found == ([("lock acquire", 3, 2, True)] if has_failures else apart)
 
 
 def test_the_watch_supplies_a_leader_that_the_fault_did_not_record(tmp_path):
