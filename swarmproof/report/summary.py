@@ -287,7 +287,8 @@ class _Writer:
         results, problem = self._stored.check("thresholds").limits.results, self._problem(LIMITS)
         if not problem:
             if not results:
-                return "none were set" if self._stored and not self._answers[LIMITS].findings else "not checked"
+                has_none = self._stored and not (self._answers[LIMITS].findings or self._contents.info.all_thresholds)
+                return "none were set" if has_none else "not checked"
             met = f"{len(results)} of {len(results)} met"
             return self._qualified(LIMITS, f"{met}: {name_some([result.limit for result in results], _NAMED)}")
         missed, undecided = ([result for result in results if result.verdict == word] for word in (MISSED, UNKNOWN))
