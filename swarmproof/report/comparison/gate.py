@@ -71,7 +71,7 @@ from swarmproof.report.comparison.selected_runs import (
     selected,
     why_unanswerable,
 )
-from swarmproof.report.comparison.stalled_runs import figure_without_stalls, lateness_in
+from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, figure_without_stalls, lateness_in
 from swarmproof.report.comparison.variation import (
     LEAST_STRETCH_S,
     LEAST_STRETCHES,
@@ -205,10 +205,10 @@ def _why_lateness_matters(
         return ""
     later_s = lateness_in(run.latency, change.metric, change.operation, run_s)
     later_s -= lateness_in(base.latency, change.metric, change.operation, base_s)
-    if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0)) != is_kept:
+    if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0) * (1 + LATENESS_ERROR)) != is_kept:
         return ""
     which = "base" if is_kept else "run"
-    return f"the generator was {abs(later_s) * 1000:.2f} ms later in the {which}, which decides the outcome"
+    return f"the generator was {abs(later_s) * 1000:.2f} ms later in the {which}, which could have changed the outcome"
 
 
 def _why_incomparable(

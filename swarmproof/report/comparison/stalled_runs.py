@@ -1,12 +1,17 @@
 """The figure that a compared run might have had without the delays of its generator."""
 
 import math
+from typing import Final
 
 from swarmproof.judge.checks.load.lag import long_stalls
 from swarmproof.judge.checks.performance.limit_names import find_metric
 from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.judge.checks.performance.stalled_limits import Delays, best_figure
 from swarmproof.records.measurements.latency import LatencyStore
+
+#: `lateness_in` is an estimate, and a busy machine also slows the system calls within a service time. So a remainder
+#: below this share of the lateness shows nothing about the server.
+LATENESS_ERROR: Final = 0.25
 
 
 def figure_without_stalls(store: LatencyStore, metric: str, name: str | None, measured: float) -> float:

@@ -36,3 +36,30 @@ def test_a_step_is_repeated_if_its_stall_could_explain_the_miss(tmp_path, limit,
     first, last = finder.steps[0], finder.steps[-1]
     assert marker.exists()
     assert (first.has_stalled, last.passed) == (is_met, is_met), (first.reason, last.reason)
+
+
+#: Every step is stopped for 30 ms at a time, which is no stall.
+STUTTERING = """
+import os, subprocess
+from locust import events, task
+from swarmproof import FastHttpUser
+
+LOOP = "while kill -STOP $0; do sleep 0.03; kill -CONT $0; sleep 0.015; done"
+
+@events.test_start.add_listener
+def stutter(**_):
+    subprocess.Popen(["sh", "-c", LOOP, str(os.getpid())], stderr=subprocess.DEVNULL)
+
+class Visitor(FastHttpUser):
+    @task
+    def visit(self):
+        self.client.get("/")
+"""
+
+
+def test_a_step_that_only_lateness_fails_is_no_limit_of_the_server(tmp_path):
+    plan = write_plan(tmp_path, STUTTERING, {"front": "worker thread 0"})
+    series, goal = open_search(plan, ["p75 < 10ms"], 10)
+    finder = Finder(series, goal)
+    series.conduct(lambda: finder.bracket.measure(50, False), lambda: Result(finder, series).summary(), ())
+    assert {(step.outcome, step.has_stalled) for step in finder.steps} == {("unknown", True)}

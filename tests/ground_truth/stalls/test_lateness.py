@@ -86,6 +86,7 @@ def test_lateness_is_named_only_if_it_is_a_large_part_of_the_times(world, is_sai
     [
         ({}, {}, "kept"),
         ({}, {"late_s": 0.02}, "unknown"),
+        ({"late_s": 0.0001}, {"took_s": 0.0008}, "unknown"),
         ({}, {"took_s": 0.003}, "FAILED"),
         ({}, {"late_s": 0.02, "took_s": 0.003}, "FAILED"),
         ({}, {"late_s": 0.002, "took_s": 0.003}, "unknown"),
