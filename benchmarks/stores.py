@@ -25,7 +25,8 @@ from typing import NamedTuple
 
 from swarmproof import CheckResult, PlanError, RunError, run_plan
 from swarmproof.running.building import build_targets
-from swarmproof.running.plan.schema import Plan, built_in_plans, load_plan
+from swarmproof.running.plan.built_in import built_in_plans
+from swarmproof.running.plan.schema import Plan, load_plan
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget

@@ -154,7 +154,7 @@ def plans() -> None:
 
     Example: `swarmproof plans`
     """
-    from swarmproof.running.plan.schema import built_in_plans
+    from swarmproof.running.plan.built_in import built_in_plans
 
     found = built_in_plans()
     width = max(map(len, found), default=0)

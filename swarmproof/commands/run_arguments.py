@@ -8,9 +8,9 @@ from swarmproof.load.fleet.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_
 from swarmproof.running.api.execution import OpenedPlan, is_several, open_plan
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.early_environment import early_environment
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX
-from swarmproof.running.plan.schema import built_in_plans
 
 
 def read_arguments(

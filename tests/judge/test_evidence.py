@@ -16,9 +16,10 @@ from swarmproof.records.histories.operations import HistoryError, OperationLog
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.outcome import check_path, export
 from swarmproof.report.text.printer import Printer
+from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import built_in_plans, load_plan
+from swarmproof.running.plan.schema import load_plan
 
 PAIRS = [(workload, claim) for workload, claims in ESTABLISHED_BY.items() for claim in claims]
 WITH_FINAL_READS = [KEYS, "list-append", "set", "counter"]

@@ -19,7 +19,7 @@ from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.running.plan.schema import plan_files
+from swarmproof.running.plan.built_in import plan_files
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import RealRun, Result, real_run

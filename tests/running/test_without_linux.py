@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.running.plan.schema import plan_files
+from swarmproof.running.plan.built_in import plan_files
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ROOT

@@ -245,7 +245,7 @@ NAMES: Final[dict[str, Renamed]] = {
     "running.plan.main_job": _in("compat.aliases.faults", "leader_kills"),
     "running.plan.text": {"with_home": "targets.tables"},
     "targets.tables": {**_TABLES, "AnyClusterTable": ":ClusterTable"},
-    "running.plan.schema": {**_TABLES, "ClusterTable": "targets.tables"},
+    "running.plan.schema": {**_TABLES, "ClusterTable": "targets.tables", "built_in_plans": "running.plan.built_in"},
     "judge.outages.costs": {
         **_in("compat.aliases.outages", "AROUND_NS Costs DELAYED_NS figures_of"),
         "MAX_PERIODS": "judge.outages.charts",

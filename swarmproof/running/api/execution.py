@@ -10,14 +10,14 @@ from swarmproof.core.details import ask_for_details
 from swarmproof.faults.scheduling.schedule import FaultMistake
 from swarmproof.load.fleet.startup.launch import Launch
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.plan.built_in import MAIN_PLAN
+from swarmproof.running.plan.built_in import MAIN_PLAN, built_in_plans, plan_files
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.for_locustfile import text_for_locustfile
 from swarmproof.running.plan.load_tables import AUTO
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.redacted import check_store_password, doubtful_values
 from swarmproof.running.plan.replaced_server import replaces_server, without_server
-from swarmproof.running.plan.schema import Plan, built_in_plans, load_plan, parse_plan, plan_files
+from swarmproof.running.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.run import RunRequest, supervise
 from swarmproof.targets.network.proxy.toxics import ToxicMistake

@@ -31,7 +31,6 @@ from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.workloads import installed
 from swarmproof.running.plan.built_in import DEMO, MAIN_PLAN, demo_text, plan_files
-from swarmproof.running.plan.built_in import built_in_plans as built_in_plans  # noqa: PLC0414  (a released name)
 from swarmproof.running.plan.errors import PlacedError, PlanError, refuse_booleans_as_numbers, sentence_for
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile

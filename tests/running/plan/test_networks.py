@@ -6,11 +6,12 @@ from typing import Any
 import pytest
 
 from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.networks import choose_network
 from swarmproof.running.plan.outside import local_ports, remote_hosts
 from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import Plan, built_in_plans, load_plan
+from swarmproof.running.plan.schema import Plan, load_plan
 from swarmproof.targets.network.namespaces.availability import remedy
 from swarmproof.targets.network.namespaces.entering import require_entered
 from swarmproof.targets.runtime.errors import TargetError

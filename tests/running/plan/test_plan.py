@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.running.plan.built_in import built_in_plans, plan_files
 from swarmproof.running.plan.errors import PlanError, line_of
 from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import CommandTable, RaftTable, built_in_plans, load_plan, parse_plan, plan_files
+from swarmproof.running.plan.schema import CommandTable, RaftTable, load_plan, parse_plan
 
 PLAN = """\
 title = "Leader killed twice"

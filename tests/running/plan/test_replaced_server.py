@@ -8,9 +8,9 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.performance_report import read_report
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.api.execution import for_host, open_plan
+from swarmproof.running.plan.built_in import plan_files
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides
-from swarmproof.running.plan.schema import plan_files
 from swarmproof.running.search.variants import BasePlan
 from tests.support.leftovers import swarmproof
 from tests.support.processes import ServerProcess

@@ -8,8 +8,9 @@ import tomllib
 import pytest
 
 from swarmproof.core.redaction import redact_data
+from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import built_in_plans, load_plan, parse_plan
+from swarmproof.running.plan.schema import load_plan, parse_plan
 from swarmproof.running.plan.toml import redact_plan_text
 
 LOAD = '[load]\nlocustfile = "envelope"\n'

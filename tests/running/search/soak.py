@@ -16,7 +16,7 @@ from pathlib import Path
 
 from swarmproof.commands.zoo.catalogue import CATALOGUE
 from swarmproof.commands.zoo.run import SWITCH
-from swarmproof.running.plan.schema import plan_files
+from swarmproof.running.plan.built_in import plan_files
 from tests.support.processes import ROOT
 
 ZOO = [name for name, one in CATALOGUE.items() if one.scenario.faults and one.verdict == "invalid"]

@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 from swarmproof import PlanError
 from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.running.api.execution import open_plan
+from swarmproof.running.plan.built_in import plan_files
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.overrides import Overrides
-from swarmproof.running.plan.schema import plan_files
 from swarmproof.running.plan.toml import format_plan
 from swarmproof.running.search.variants import BasePlan, table_of
 
