@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import gevent
 
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.protocols.f00d import MAX_PAYLOAD_BYTES, RAW_ACK, Packet, PacketDecoder, encode_ack
+from swarmproof.protocols.f00d import MAX_PAYLOAD_BYTES, RAW_ACK, Packet, PacketDecoder, encode_full_ack
 from swarmproof.servers.connection import CLOSED, IDLE_TIMEOUT, RECEIVED_VIEW, Connection
 from swarmproof.servers.connection_group import ConnectionGroup, Limits
 from swarmproof.servers.f00d.device_metrics import (
@@ -259,7 +259,7 @@ class DeviceConnection(Connection):
         self.device.packets.append(KeptPacket(time.time(), self.peer, mode, packet))
 
     def _acknowledgement(self, packet: Packet) -> bytes:
-        return encode_ack(packet.msg_id) if self.device.framed_ack else RAW_ACK
+        return encode_full_ack(packet) if self.device.framed_ack else RAW_ACK
 
     def _delay(self, delay_s: float, acks: bytes, whose: list[tuple[DeviceCounts, float]]) -> None:
         timer = gevent.get_hub().loop.timer(delay_s)

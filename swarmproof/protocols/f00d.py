@@ -4,14 +4,15 @@
 
 A packet: `{"opcode":"toggle","device_id":...,"msg_id":...,"state":true}`. A basic device answers the raw
 bytes `ACK`, unframed, which names no packet: it can only be matched by order. The framed acknowledgement
-`{"opcode":"ack","msg_id":...}`, in the same framing, names its packet, and is what pipelined load uses.
+`{"opcode":"ack","msg_id":...}`, in the same framing, names its packet, and is what pipelined load uses. It needs only
+the `msg_id`, and may repeat the packet's `device_id` and `state`.
 
 Every decoding fault has one of five reasons (`DecodeReason`), because the device counts them by reason
 (`tcp_comm_decode_errors_total{device_id,reason}`). Magic and version are refused at the first wrong byte.
 """
 
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from random import Random
 from typing import Final, Generic, NamedTuple, TypeVar
@@ -45,6 +46,7 @@ _MAGIC_BYTES = MAGIC.to_bytes(2, "big")
 _PREFIX = _MAGIC_BYTES + bytes([VERSION])
 # Each level of JSON takes two brackets: a text this short cannot be nested too deeply.
 _SHALLOW_BYTES = 2 * MAX_DEPTH
+_SHORT_ACK_MEMBERS = 2
 _HEX_DIGITS = frozenset("0123456789abcdefABCDEF")
 
 
@@ -85,10 +87,23 @@ def encode_packet(packet: Packet, max_payload_bytes: int = MAX_PAYLOAD_BYTES) ->
 
 
 def encode_ack(msg_id: str) -> bytes:
-    """The framed acknowledgement of one packet."""
+    """The short framed acknowledgement of one packet, which repeats only its msg_id."""
     if not _is_msg_id(msg_id):
         raise LocalProtocolError(f"msg_id must be 1 to {MAX_MSG_ID_DIGITS} hex digits, not {msg_id!r}")
     return _encode({"opcode": ACK, "msg_id": msg_id}, MAX_PAYLOAD_BYTES)
+
+
+def encode_full_ack(packet: Packet) -> bytes:
+    """The framed acknowledgement that also repeats the packet's `device_id` and `state`."""
+    fields = {"opcode": ACK, "msg_id": packet.msg_id, "device_id": packet.device_id, "state": packet.state}
+    return _encode(fields, MAX_PAYLOAD_BYTES)
+
+
+def wrong_member(ack: Mapping[str, object], device_id: str, state: bool) -> str:
+    """The name of a member in which a framed acknowledgement contradicts its packet, or ""."""
+    if ack.get("device_id", device_id) != device_id:
+        return "device_id"
+    return "state" if ack.get("state") is (not state) else ""
 
 
 #: What follows the msg_id in a packet that switches off, and in one that switches on.
@@ -188,22 +203,27 @@ class PacketDecoder(_Decoder[Packet]):
         return Packet(opcode, device_id, msg_id, state)  # type: ignore[arg-type]  # _packet_fault checked them
 
 
+class AckObjectDecoder(_Decoder[dict[str, object]]):
+    """What a client with `--ack framed` runs: the JSON objects of framed acknowledgements."""
+
+    def _read(self, fields: dict[str, object]) -> dict[str, object]:
+        return _checked_ack(fields)
+
+
 class FramedAckDecoder(_Decoder[str]):
-    """What a client with `--ack framed` runs: the msg_ids of the acknowledged packets."""
+    """The same, for a caller that needs only the msg_ids of the acknowledged packets."""
 
     def _read(self, fields: dict[str, object]) -> str:
-        if fields.get("opcode") != ACK:
-            raise RemoteProtocolError(DecodeReason.BAD_FIELDS, 'opcode is not "ack"')
-        msg_id = fields.get("msg_id")
-        if not _is_msg_id(msg_id):
-            raise RemoteProtocolError(DecodeReason.BAD_FIELDS, "msg_id is not hex digits")
-        return str(msg_id)
+        return str(_checked_ack(fields)["msg_id"])
 
 
-def match_acks(data: bytes, start: int, msg_ids: Iterable[str]) -> tuple[int, int]:
+def match_acks(
+    data: bytes, start: int, msg_ids: Iterable[str], accepts: Callable[[int, dict[str, object]], bool] | None = None
+) -> tuple[int, int]:
     """How many of `msg_ids` are acknowledged in order from `start` on, and where the last acknowledgement ends.
 
-    Accepts only what `FramedAckDecoder` accepts, and leaves it to that to say what is wrong with the rest.
+    Accepts only what `FramedAckDecoder` accepts, and leaves it to that to say what is wrong with the rest. `accepts`
+    gets the position and the members of each one that has other members than those of `encode_ack`.
     """
     count, available = 0, len(data)
     unpack, loads = _HEADER.unpack_from, orjson.loads
@@ -215,13 +235,23 @@ def match_acks(data: bytes, start: int, msg_ids: Iterable[str]) -> tuple[int, in
             if magic != MAGIC or version != VERSION or end > available or length > MAX_PAYLOAD_BYTES:
                 break
             fields = loads(data[body:end]) if length <= _SHALLOW_BYTES else _load_object(data[body:end])
-            if fields["msg_id"] != msg_id or fields["opcode"] != ACK:
+            if fields["msg_id"] != msg_id:
+                break
+            is_short = len(fields) == _SHORT_ACK_MEMBERS and fields.get("opcode") == ACK
+            if not is_short and (fields.get("opcode", ACK) != ACK or (accepts and not accepts(count, fields))):
                 break
             count += 1
             start = end
     except (struct.error, ValueError, KeyError, TypeError, RemoteProtocolError):
         pass
     return count, start
+
+
+def ack_form_of(start: bytes) -> str:
+    """The value of `--ack` for a reply that begins with these bytes, which are not empty."""
+    if _PREFIX.startswith(start[: len(_PREFIX)]):
+        return "framed"
+    return "raw" if RAW_ACK.startswith(start) or not start.replace(RAW_ACK, b"") else "any"
 
 
 class RawAckDecoder:
@@ -305,6 +335,15 @@ def _packet_fault(opcode: object, device_id: object, msg_id: object, state: obje
     if not isinstance(state, bool):
         return "state is not true or false"
     return ""
+
+
+def _checked_ack(fields: dict[str, object]) -> dict[str, object]:
+    if fields.get("opcode", ACK) != ACK:
+        raise RemoteProtocolError(DecodeReason.BAD_FIELDS, 'opcode is not "ack"')
+    if not _is_msg_id(fields.get("msg_id")):
+        detail = "msg_id is not hex digits" if "msg_id" in fields else "msg_id is missing"
+        raise RemoteProtocolError(DecodeReason.BAD_FIELDS, detail)
+    return fields
 
 
 def _is_msg_id(value: object) -> bool:

@@ -19,6 +19,7 @@ from swarmproof.protocols.f00d import (
     encode_ack,
     encode_packet,
     new_msg_id,
+    wrong_member,
 )
 from swarmproof.protocols.frames import TRUNCATED
 from tests.protocols.streams import assert_decodes_however_it_is_cut, assert_survives, cut, cut_places, feed
@@ -146,10 +147,30 @@ def test_the_largest_payload_is_accepted():
 
 @pytest.mark.parametrize(
     "ack",
-    [b'{"opcode":"toggle","msg_id":"ff"}', b'{"opcode":"ack"}', b'{"opcode":"ack","msg_id":""}', b'{"msg_id":"ff"}'],
+    [b'{"opcode":"toggle","msg_id":"ff"}', b'{"opcode":"ack"}', b'{"opcode":"ack","msg_id":""}', b'{"status":"ack"}'],
 )
 def test_an_acknowledgement_that_is_none_has_bad_fields(ack: bytes):
     assert_decodes_however_it_is_cut(FramedAckDecoder, encode_ack("1") + framed(ack), ["1"], DecodeReason.BAD_FIELDS)
+
+
+def test_an_acknowledgement_needs_only_its_msg_id():
+    assert FramedAckDecoder().receive_data(framed(b'{"msg_id":"ff"}')) == ["ff"]
+
+
+@pytest.mark.parametrize(
+    ("members", "wrong"),
+    [
+        ({}, ""),
+        ({"device_id": "D", "state": True}, ""),
+        ({"state": "off"}, ""),
+        ({"state": 0}, ""),
+        ({"state": False}, "state"),
+        ({"device_id": "E"}, "device_id"),
+        ({"device_id": None}, "device_id"),
+    ],
+)
+def test_an_acknowledgement_must_not_contradict_its_packet(members: dict[str, object], wrong: str):
+    assert wrong_member(members, "D", True) == wrong
 
 
 @pytest.mark.parametrize("reply", [b"NAK", b"AxK", b"ACk", b"ACKN", b"ACK\n"])

@@ -1,6 +1,8 @@
 """Servers under agents, as in docker-compose.yml. Addresses on loopback take the place of containers."""
 
+import json
 import signal
+import socket
 import sys
 import time
 from collections.abc import Iterator
@@ -11,6 +13,7 @@ import psutil
 import pytest
 from pydantic import ValidationError
 
+from swarmproof.protocols.f00d import Packet, encode_packet
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.main_job import Job, plan_text
@@ -94,6 +97,23 @@ def stack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Stack]:
 def envelope(stack: Stack) -> psutil.Process:
     stack.agent(HOSTS[0], "envelope")
     return stack.wait_until_serving()
+
+
+@pytest.mark.further
+def test_a_device_sends_the_plans_acknowledgement_until_the_supervisor_ends(stack: Stack) -> None:
+    stack.agent(HOSTS[0], "f00d")
+    stack.wait_until_serving()
+
+    def acknowledgement() -> bytes:
+        with suppress(OSError), socket.create_connection((HOSTS[0], stack.port), WITHIN_S) as connection:
+            connection.sendall(encode_packet(Packet("toggle", "D", "ff", True)))
+            return connection.recv(1024)
+        return b""
+
+    supervisor = stack.supervisor(kind="f00d", attach=f"tcp://{HOSTS[0]}:{stack.port}", ack="framed")
+    assert json.loads(acknowledgement()[7:]) == {"opcode": "ack", "msg_id": "ff", "device_id": "D", "state": True}
+    supervisor.close()
+    wait_until(lambda: acknowledgement() == b"ACK", "the device's own form", WITHIN_S)
 
 
 def test_faults_reach_the_server_and_it_outlives_the_supervisor(stack: Stack, envelope: psutil.Process) -> None:

@@ -1,5 +1,6 @@
-"""The `toggle` call of an `F00DUser`, with its retries. Acknowledgements are checked in session.py."""
+"""The `toggle` call of an `F00DUser`, with its retries and the checks of a reply. session.py reads the replies."""
 
+from collections.abc import Mapping
 from time import monotonic_ns
 from typing import Any, Final, Self
 
@@ -8,13 +9,14 @@ from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_expo
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
+from swarmproof.load.calls.checking import CheckingClient
 from swarmproof.load.calls.connection_counts import count_connection
-from swarmproof.load.client import Client
 from swarmproof.load.connections.base import BaseConnection
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.locust_adapter.task_starts import has_fresh_sessions
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
     CheckFailed,
     ConnectFailed,
@@ -22,15 +24,20 @@ from swarmproof.load.recording.failures import (
     ReplyTimeout,
     RequestFailure,
 )
-from swarmproof.protocols.f00d import PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads
+from swarmproof.protocols.calls.messages import as_bytes
+from swarmproof.protocols.f00d import PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
+from swarmproof.records.measurements.violations import PAYLOAD
+from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples, shared_metrics
-from swarmproof.users.f00d.session import ACK_SESSIONS
+from swarmproof.users.f00d.session import ACK_SESSIONS, FramedAck, RawAck
 
 #: The failures without a reply, which are retried.
 RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)
+#: The members of a framed acknowledgement that are always compared. So is `state`, if it is a boolean.
+_COMPARED: Final = frozenset({"opcode", "msg_id", "device_id"})
 
 
-class F00DClient(Client):
+class F00DClient(CheckingClient):
     """`self.client` of an `F00DUser`: sends toggle commands for one device and retries unanswered ones."""
 
     request_type = "f00d"
@@ -61,7 +68,10 @@ class F00DClient(Client):
         self.heads = packet_heads(self.device_id)
         class_name = type(user).__name__
         self.metrics = shared_metrics(class_name) if has_fresh_sessions(class_name) else DeviceMetrics(self.device_id)
+        #: Whether the user's `check(sent, received)` examines each reply.
+        self.has_check: bool = getattr(user, "checks_acknowledgements", False)
         super().__init__(user, endpoint)
+        self.recording.compares_replies = type(self) is F00DClient  # a subclass may check less
 
     @property
     def retried(self) -> tuple[type[RequestFailure], ...]:
@@ -80,11 +90,12 @@ class F00DClient(Client):
         reuses: bool = self._reuses
         return reuses
 
-    def toggle(self, state: bool) -> bool:
+    def toggle(self, state: bool, *, expect: Any = ANY) -> bool:
         """Switch the device on (True) or off. Returns whether it acknowledged; a failure is recorded, not raised.
 
         An unanswered command is sent up to `--attempts` times, which count as one request. A wrong acknowledgement
-        fails at once.
+        fails at once. `expect` is as for `JsonRpcUser`. It applies to the JSON object of a framed acknowledgement, and
+        otherwise to the bytes of the reply.
         """
         intended_ns = self.pace.intended()
         if self.recording.breaker is not None and self.recording.refuses(TOGGLE):
@@ -97,10 +108,11 @@ class F00DClient(Client):
         failure: RequestFailure | None = None
         try:
             try:
-                self._attempt(state)
+                reply = self._attempt(state)
             except self.retried as first:
                 self._first_failure = first
-                self._retrying(self._attempt_again, state)
+                reply = self._retrying(self._attempt_again, state)
+            failure = self._check_result(TOGGLE, reply, state, expect)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
@@ -119,14 +131,14 @@ class F00DClient(Client):
         self.recording.succeeded(TOGGLE, intended_ns, call_ns, return_ns, len(RAW_ACK))
         return True
 
-    def _attempt_again(self, state: bool) -> None:
+    def _attempt_again(self, state: bool) -> Any:
         # Tenacity is slow, so it starts only after a failure, which is replayed here as its first attempt.
         if self._first_failure is not None:
             first, self._first_failure = self._first_failure, None
             raise first
-        self._attempt(state)
+        return self._attempt(state)
 
-    def _attempt(self, state: bool) -> None:
+    def _attempt(self, state: bool) -> Any:
         metrics, call = self.metrics, self._call
         self._attempts_made += 1
         if not self._reuses:
@@ -145,7 +157,7 @@ class F00DClient(Client):
             raise
         call.call_ns = 0
         try:
-            connection.exchange(msg_id, data, call)
+            reply = connection.exchange(msg_id, data, call)
         except ReplyTimeout:
             metrics.sent.inc()
             metrics.not_received.inc()
@@ -164,6 +176,43 @@ class F00DClient(Client):
                 if self.failover is not None:  # another lane may have connected elsewhere meanwhile
                     self.recording.use_node(connection.endpoint.address)
         metrics.acknowledged(call.return_ns - call.call_ns)
+        return reply
+
+    def _check(self, name: str, reply: FramedAck | RawAck, expected: bool) -> RequestFailure | None:
+        return self._check_result(name, reply, expected, ANY)
+
+    def _check_result(self, name: str, reply: FramedAck | RawAck, sent: bool, expect: Any) -> RequestFailure | None:
+        received: Any
+        if isinstance(reply, RawAck):
+            received = reply.data
+            self.recording.note_gap(name, GapKind.BARE if self._ack == "raw" else GapKind.ANY)
+        else:
+            received = reply.members
+            if member := wrong_member(received, self.device_id, sent):
+                packet, detail = as_bytes(self._packet(sent)), f"{member} differs from the request's"
+                return self._violation(PAYLOAD, name, packet, as_bytes(received), detail, text=f"{PAYLOAD}: {detail}")
+            if not self.has_check:
+                self.note_gaps(received, expect)
+        if self.has_check and (failure := self._run_check(name, self._packet(sent), received)):
+            return failure
+        return None if expect is ANY else self._compare(name, received, expect)
+
+    def note_gaps(self, members: Mapping[str, Any], expect: Any = ANY) -> None:
+        """Internal: record the parts of a framed acknowledgement that neither we nor `expect` compare."""
+        if expect is not ANY and not isinstance(expect, dict):
+            return  # it sees the whole reply
+        others = members.keys() - _COMPARED
+        if isinstance(members.get("state"), bool):
+            others.remove("state")
+        elif "state" not in members:
+            self.recording.note_gap(TOGGLE, GapKind.ABSENT, "state")
+        for member in others:
+            if expect is ANY or not any(f"{path}.".startswith(f"{member}.") for path in expect):
+                self.recording.note_gap(TOGGLE, GapKind.MEMBER, member)
+
+    def _packet(self, state: bool) -> dict[str, Any]:
+        """The members of the packet whose reply is being checked."""
+        return {"opcode": TOGGLE, "device_id": self.device_id, "msg_id": self._checked_id, "state": state}
 
     def _before_retry(self, state: Any) -> None:
         self.recording.resends(TOGGLE, state.outcome.exception())

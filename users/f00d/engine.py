@@ -1,8 +1,8 @@
 """F00D packets in the engine, on connections that are kept open (`--f00d-connections reuse`).
 
-A raw acknowledgement is three bytes, and a framed one names its packet: both can be predicted. A framed one whose JSON
-is written differently is decoded. The device's metrics are those of the scripted client, added up between two sweeps
-of the engine.
+A raw acknowledgement is three bytes, and a framed one names its packet: both can be predicted. A framed one with other
+members, or whose JSON is written differently, is decoded. So are a connection's first ones, which records what they
+lack. The device's metrics are those of the scripted client, added up between two sweeps of the engine.
 """
 
 import random
@@ -22,6 +22,7 @@ from swarmproof.load.recording.failures import (
     ConnectFailed,
     ReplyTimeout,
     RequestFailure,
+    ServerError,
 )
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.protocols.f00d import (
@@ -32,7 +33,9 @@ from swarmproof.protocols.f00d import (
     RAW_ACK,
     TOGGLE,
     match_acks,
+    wrong_member,
 )
+from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, LATENCY_BOUNDS_NS, TIMEOUT, samples
 
 _BUCKETS: Final = len(LATENCY_BOUNDS_NS) + 1
@@ -48,6 +51,7 @@ class F00DFastPath(FastPath):
 
     __slots__ = (
         "_add",
+        "_clients",
         "_count_call",
         "_count_intended",
         "_count_requests",
@@ -56,6 +60,7 @@ class F00DFastPath(FastPath):
         "_heads",
         "_in_bucket",
         "_is_on",
+        "_is_short",
         "_service_ns",
     )
 
@@ -67,6 +72,9 @@ class F00DFastPath(FastPath):
         # Of each device: what stands before the msg_id when it is switched off, and on; its state.
         self._heads = columns.objects(b""), columns.objects(b"")
         self._is_on = columns.numbers()
+        # Its client, and whether it has sent the short framed acknowledgement, which is then predicted.
+        self._clients = columns.objects(None)
+        self._is_short = columns.numbers()
         # What its metrics have not been told: service times, and how many of them were in each bucket.
         self._service_ns = columns.numbers()
         self._in_bucket = [columns.numbers() for _ in range(_BUCKETS)]
@@ -77,6 +85,7 @@ class F00DFastPath(FastPath):
         for heads, head in zip(self._heads, connection.heads, strict=True):
             heads[fd] = head
         self._is_on[fd] = connection.is_on
+        self._clients[fd], self._is_short[fd] = connection.client, False
 
     def is_on(self, fd: int) -> bool:
         """The state that its last packet asked for."""
@@ -99,8 +108,9 @@ class F00DFastPath(FastPath):
             digits_of.append(digits)
             packets += (heads[state], digits, PACKET_TAILS[state])
         self._ids[fd], self._is_on[fd] = request_id, state
-        due = ACK_HEAD + _BETWEEN.join(digits_of) + ACK_TAIL if self._framed else RAW_ACK * count
-        return b"".join(packets), due
+        if self._is_short[fd]:
+            return b"".join(packets), ACK_HEAD + _BETWEEN.join(digits_of) + ACK_TAIL
+        return b"".join(packets), b"" if self._framed else RAW_ACK * count
 
     def notes(self, fd: int, count: int) -> list[tuple[int, bool]]:
         """Of each packet its number and the state that it asks for."""
@@ -111,8 +121,27 @@ class F00DFastPath(FastPath):
     def decode(self, fd: int, data: bytes, start: int, notes: Any, first: int) -> tuple[int, int]:
         if not self._framed:
             return 0, start
-        msg_ids = self._due[fd][_FIRST_TO_LAST_ID].decode("latin-1").split(_BETWEEN_TEXT)
-        return match_acks(data, start, msg_ids[first:] if first else msg_ids)
+        client, accepted = self._clients[fd], 0
+
+        def accepts(position: int, members: dict[str, object]) -> bool:
+            nonlocal notes, accepted
+            notes = notes or self.notes(fd, self._sizes[fd])
+            if wrong_member(members, client.device_id, notes[first + position][1]):
+                return False
+            client.note_gaps(members)
+            accepted += 1
+            return True
+
+        if due := self._due[fd]:
+            msg_ids = due[_FIRST_TO_LAST_ID].decode("latin-1").split(_BETWEEN_TEXT)
+        else:
+            notes = notes or self.notes(fd, self._sizes[fd])
+            msg_ids = [f"{number:016x}" for number, _ in notes]
+        count, end = match_acks(data, start, msg_ids[first:] if first else msg_ids, accepts)
+        if count > accepted and not self._is_short[fd]:
+            client.note_gaps({})
+            self._is_short[fd] = True
+        return count, end
 
     def record(self, fd: int, notes: Any, count: int, times: Times) -> None:
         self._add(*times, count)
@@ -135,7 +164,10 @@ class F00DFastPath(FastPath):
         self._ids[fd] = request_id = (self._ids[fd] + self._id_step) & self._id_mask
         self._is_on[fd] = state = self._is_on[fd] ^ 1
         digits = b"%016x" % request_id
-        self._due[fd] = ACK_HEAD + digits + ACK_TAIL if self._framed else RAW_ACK
+        if self._is_short[fd]:
+            self._due[fd] = ACK_HEAD + digits + ACK_TAIL
+        elif not self._framed:
+            self._due[fd] = RAW_ACK
         head: bytes = self._heads[state][fd]
         return head + digits + PACKET_TAILS[state]
 
@@ -167,6 +199,8 @@ class F00DEngineConnection(StreamConnection):
         framed: bool = self.client._framed
         self._fast_path = self.find_fast_path()
         self.unit_bytes = len(ACK_HEAD) + MSG_ID_DIGITS + len(ACK_TAIL) if framed else len(RAW_ACK)
+        self.streams = not self.client.has_check  # the fast path must not run the script's code
+        self._is_streaming = self.streams
         self.heads = self.client.heads
         self.is_on = False  # while it is not open; then the express knows
         self._attempts: int = self.client.attempts
@@ -183,7 +217,7 @@ class F00DEngineConnection(StreamConnection):
         requests = []
         for number, state in notes:
             request = Request(TOGGLE, state, len(RAW_ACK), 0)
-            request.request_id = f"{number:016x}"
+            request.request_id, request.expected = f"{number:016x}", state
             requests.append(request)
         return requests
 
@@ -195,10 +229,7 @@ class F00DEngineConnection(StreamConnection):
 
     def encode(self, request: Request) -> tuple[Any, bytes, Any]:
         msg_id = f"{self.next_id():016x}"
-        return msg_id, self.heads[request.what] + msg_id.encode() + PACKET_TAILS[request.what], None
-
-    def check(self, request: Request, reply: Any) -> RequestFailure | None:
-        return None  # it was matched: by its msg_id, or as the oldest one's
+        return msg_id, self.heads[request.what] + msg_id.encode() + PACKET_TAILS[request.what], request.what
 
     def succeeded(self, request: Request, return_ns: int) -> None:
         super().succeeded(request, return_ns)
@@ -220,10 +251,11 @@ class F00DEngineConnection(StreamConnection):
         if isinstance(failure, ReplyTimeout):
             metrics.sent.inc()
             metrics.not_received.inc()
-        elif isinstance(failure, CheckFailed):
+        elif isinstance(failure, CheckFailed) and self.session.error is not None:
             metrics.sent.inc()
-            error = self.session.error
-            metrics.decode_error(error.reason if error is not None else "unreadable")
+            metrics.decode_error(self.session.error.reason)
+        elif isinstance(failure, CheckFailed | ServerError):  # the reply was read, and then rejected
+            metrics.acknowledged(monotonic_ns() - request.call_ns)
         else:
             metrics.not_sent.inc()
         retriable = isinstance(failure, self.client.retried)
@@ -253,6 +285,8 @@ class F00DEngineConnection(StreamConnection):
     def _hand_on_metrics(self) -> None:
         in_bucket, service_ns = self._fast_path.take_observed(self._fd)
         self.metrics.acknowledged_many(in_bucket, service_ns)
+        if any(in_bucket) and not self.client._framed:
+            self.recording.note_gap(TOGGLE, GapKind.BARE)
 
     def at_boundary(self) -> bool:
         session: Session = self.session

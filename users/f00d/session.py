@@ -1,11 +1,13 @@
 """Reads and checks the acknowledgements of F00D devices, with one session for each value of `--ack`."""
 
-from collections.abc import Callable, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load.connections.session import CodecSession, Session
-from swarmproof.protocols.f00d import FramedAckDecoder, RawAckDecoder
+from swarmproof.protocols.errors import RemoteProtocolError
+from swarmproof.protocols.f00d import AckObjectDecoder, DecodeReason, RawAckDecoder, ack_form_of
 from swarmproof.records.measurements.violations import ACK
+from swarmproof.records.recorder import recorder
 
 MSG_ID_CHARS: Final = 16
 #: Twice as fast as the constructor of a named tuple.
@@ -23,13 +25,34 @@ class FramedAck(NamedTuple):
     """The acknowledgement of the packet with this msg_id."""
 
     request_id: str
+    #: Its JSON object.
+    members: Mapping[str, Any] = {}
 
 
-class RawAckSession(CodecSession):
+class _AckSession(CodecSession):
+    """Tells which `--ack` would accept a reply that this one cannot read."""
+
+    unasked_kind = ACK
+    #: Its own value of `--ack`.
+    form: ClassVar[str]
+    #: The first bytes that the device has sent on this connection.
+    _start = b""
+
+    def describe_error(self, error: RemoteProtocolError) -> str:
+        text = super().describe_error(error)
+        if error.reason == DecodeReason.BAD_FIELDS:
+            text += f": {error.detail}"
+        form = ack_form_of(self._start)
+        fitting = "any" if form == self.form else form
+        recorder.evidence.replies.note_fitting_ack(fitting)
+        return text if fitting == "any" else f"{text} (the reply fits --ack {fitting})"
+
+
+class RawAckSession(_AckSession):
     """Unframed acknowledgements, matched by order."""
 
+    form = "raw"
     matches_by_id = False
-    unasked_kind = ACK
     malformed_kind = ACK
 
     def __init__(self, decoder: RawAckDecoder | None = None) -> None:
@@ -37,6 +60,7 @@ class RawAckSession(CodecSession):
         self.receive_data = self._receive  # type: ignore[method-assign]
 
     def _receive(self, data: bytes) -> Sequence[RawAck]:
+        self._start = self._start or data
         return [_new_tuple(RawAck, (None, ack)) for ack in self.codec.receive_data(data)]
 
     def example(self, reply: RawAck) -> bytes:
@@ -57,17 +81,18 @@ class AnyAckSession(RawAckSession):
         return super()._receive(data)
 
 
-class FramedAckSession(CodecSession):
+class FramedAckSession(_AckSession):
     """Framed acknowledgements, matched by msg_id."""
 
-    unasked_kind = ACK
+    form = "framed"
 
     def __init__(self) -> None:
-        super().__init__(FramedAckDecoder())
+        super().__init__(AckObjectDecoder())
         self.receive_data = self._receive  # type: ignore[method-assign]
 
     def _receive(self, data: bytes) -> Sequence[FramedAck]:
-        return [_new_tuple(FramedAck, (msg_id,)) for msg_id in self.codec.receive_data(data)]
+        self._start = self._start or data
+        return [_new_tuple(FramedAck, (members["msg_id"], members)) for members in self.codec.receive_data(data)]
 
     def identify(self, request_id: Any) -> int | None:
         if len(request_id) != MSG_ID_CHARS:

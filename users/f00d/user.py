@@ -10,8 +10,9 @@ acknowledgement fails at once, so that no retry hides it.
 
 `--ack raw` demands exactly the bytes `ACK`; `--ack any` takes any reply. `--ack framed` demands the
 acknowledgement of the same packet, and with `--f00d-connections reuse` lets `--depth` packets share a connection.
+If that repeats `device_id` or a boolean `state`, they must be the packet's. Other members are the script's to check.
 
-The `toggle` call is in client.py, and the checks of acknowledgements are in session.py.
+The `toggle` call and its checks are in client.py, and session.py reads the acknowledgements.
 """
 
 import random
@@ -20,8 +21,10 @@ from typing import Any, ClassVar
 from locust.env import Environment
 
 from swarmproof.load import options
+from swarmproof.load.calls.hooks import is_usable
 from swarmproof.load.client import Client
 from swarmproof.load.engine.connection import EngineConnection
+from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.user import ProtocolUser
 from swarmproof.users.f00d.client import F00DClient, wants_reuse
 from swarmproof.users.f00d.engine import F00DEngineConnection
@@ -53,7 +56,28 @@ class F00DUser(ProtocolUser):
     def has_engine(cls, parsed_options: Any) -> bool:
         return wants_reuse(parsed_options)
 
-    def toggle(self) -> bool:
-        """Invert `is_on` and send the new state to the device. Returns whether it acknowledged."""
+    def toggle(self, *, expect: Any = ANY) -> bool:
+        """Invert `is_on` and send the new state to the device. Returns whether it acknowledged correctly.
+
+        `expect` is a dict of the reply's members and their values, such as {"status": "ack"}, or a function of the
+        reply. A reply that is not framed is compared as bytes.
+        """
         self.is_on = not self.is_on
-        return self.client.toggle(self.is_on)
+        if expect is ANY:  # a script's own client may not take it
+            return self.client.toggle(self.is_on)
+        return self.client.toggle(self.is_on, expect=expect)
+
+    def check(self, sent: dict[str, Any], received: Any) -> str | bool | None:
+        """Override this to check each reply: return "" if it is correct, otherwise a short description of the error.
+
+        `sent` is the packet's JSON object. `received` is that of a framed acknowledgement, or else the reply's bytes.
+        True and None also mean correct, and False wrong. An error or a failed `assert` makes the run invalid.
+        If the reply reports an error, raise `ServerError`, or `NotDone` if the packet certainly had no effect.
+        """
+        return None
+
+    @property
+    def checks_acknowledgements(self) -> bool:
+        """Internal: whether the script defines `check`. An older one may have a task or a helper of that name."""
+        user_class = type(self)
+        return user_class.check is not F00DUser.check and is_usable(user_class, "check", predates_hook=True)

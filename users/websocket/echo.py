@@ -72,6 +72,9 @@ class WebSocketEchoClient(Client):
         self.has_ids = self._size_bytes >= TEXT_ID_CHARS
         self._filler = "".join(random.choices(_FILLER, k=_FILLER_POOL_CHARS))
         super().__init__(user, endpoint)
+        self.recording.compares_replies = (
+            self.has_ids and type(self) is WebSocketEchoClient
+        )  # a subclass may check less
 
     def text(self) -> str | None:
         """Send a random text message and return its echo, or None after recording a failure."""

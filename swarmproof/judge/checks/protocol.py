@@ -13,6 +13,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.connections import describe_connections
 from swarmproof.judge.checks.performance.untimed import unverified_events
+from swarmproof.judge.checks.reply_gaps import describe_gaps, describe_replies, step_for_other_form
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import STATUS_OK
 from swarmproof.judge.holding import combined, only_holds
@@ -28,7 +29,7 @@ from swarmproof.records.measurements.violations import (
     WITHOUT_SETUP,
     Violation,
 )
-from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, NARROW_IDS, SETUP_REMEDY, UNRETURNED_IDS
+from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS, ALTERED_ECHO, NARROW_IDS, SETUP_REMEDY, UNRETURNED_IDS
 
 NAME = "protocol"
 
@@ -87,7 +88,8 @@ def assess(case: Case) -> Assessment | None:
     answer = partial(Assessment, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
     has_listened = Role.PUSH in latency.evidence.roles.values()
     unheard = "pushes: users listened, but none arrived" if has_listened and not pushes else ""
-    answer = partial(answer, not_checked=tuple(filter(None, (omitted, unheard, _unchecked_contents(latency)))))
+    gaps = (_unchecked_contents(latency), *describe_gaps(latency.evidence.replies), _unchecked_headers(latency))
+    answer = partial(answer, not_checked=tuple(filter(None, (omitted, unheard, *gaps))))
     if broken:
         examples = [example for example in case.protocol.examples if example.kind in broken]
         others = crossed_replies(examples)
@@ -99,7 +101,7 @@ def assess(case: Case) -> Assessment | None:
         how_many = "one" if len(others) == 1 else len(others)
         crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
         chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
-        step = ""
+        step = step_for_other_form(latency.evidence.replies)
         if not checked and latency.evidence.seconds_observed(UNRETURNED_IDS):
             step = NARROW_IDS
         elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
@@ -132,7 +134,7 @@ def assess(case: Case) -> Assessment | None:
         return answer([Finding.of(NAME, UNKNOWN, f"{_NO_REPLY}: {why}{waited}")], evidence)
     late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
     besides = f", {plural(failed, 'request')} failed" if failed else ""
-    said = [f"{grouped(checked)} replies matched their requests{late}{besides}"] if checked else []
+    said = [f"{describe_replies(checked, latency)}{late}{besides}"] if checked else []
     if pushes:
         said.append(f"{plural(pushes, 'pushed message')} arrived")
     if accepted:
@@ -147,6 +149,11 @@ def assess(case: Case) -> Assessment | None:
         sentence += f", but the client rejected {plural(despite_status, 'response')} with a 2xx status"
 
     return answer([Finding.of(kind, VALID, sentence, details="; ".join(said) + waited)], evidence)
+
+
+def _unchecked_headers(latency: LatencyStore) -> str:
+    is_altered = latency.evidence.seconds_observed(ALTERED_ECHO)
+    return "the type and timestamp of envelope echoes: the server may alter them" if is_altered else ""
 
 
 def _unchecked_contents(latency: LatencyStore) -> str:

@@ -45,6 +45,7 @@ OPTIONS: Final = {
     "--max-lateness": Option(),
     "--max-names": Option(),
     "--keepalive": Option(),
+    "--ack": Option(),
     "--breaker-reset": Option(),
     "--breaker": Option(is_switch=True),
     "--exact-echo": Option(is_switch=True),
@@ -56,10 +57,11 @@ OWN_FLAGS: Final = (*(flag for flag, option in OPTIONS.items() if not option.is_
 #: An argument as `system.quote` writes it.
 QUOTED: Final = r"""(?:'[^']*'|"(?:[^"\\]|\\.)*")+"""
 #: A command in backticks is complete, and `(--details)` only marks what is left out. A value is quoted, a number, or
-#: the name of a tolerance.
+#: the name of a tolerance or of an acknowledgement.
 _MENTION: Final = re.compile(
     rf"`[^`]*`|\(--details\)|(?<![\w-])(?P<flag>{'|'.join(OPTIONS)})(?![\w-])"
-    rf"(?: (?P<value>{QUOTED}|\d+s?\b|(?<=--workers )auto\b|(?<=--tolerate )[\w-]+(?:\{{\S*\}})?))?"
+    rf"(?: (?P<value>{QUOTED}|\d+s?\b|(?<=--workers )auto\b|(?<=--ack )(?:raw|framed|any)\b|"
+    rf"(?<=--tolerate )[\w-]+(?:\{{\S*\}})?))?"
 )
 
 

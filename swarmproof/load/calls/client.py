@@ -8,26 +8,24 @@ from typing import Any, Final, NamedTuple, Self
 from gevent.event import Event
 
 from swarmproof.load.calls.answers import Answer, LongExchange
+from swarmproof.load.calls.checking import CheckingClient
 from swarmproof.load.calls.connection_counts import note_expected_pushes
 from swarmproof.load.calls.pushes import Inbox, Pushes
-from swarmproof.load.client import Client
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER
 from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.recording.check_answers import error_in
-from swarmproof.load.recording.expectations import ANY, wrong_result
+from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import (
     ConnectFailed,
     ConnectionLost,
     RequestFailure,
     ServerError,
-    UnexpectedResult,
 )
 from swarmproof.load.recording.requests import Recording, ends_a_user
-from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes
+from swarmproof.protocols.calls.messages import ErrorReply, Push
 from swarmproof.protocols.json_text import allow_long_integers
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.targets.stores.store import NotDone
 
 #: A reader's list of everything that a run wrote is one message.
@@ -43,7 +41,7 @@ class _StreamCall(NamedTuple):
     sent_ns: int
 
 
-class CallClient(Client):
+class CallClient(CheckingClient):
     """Subclasses define `_session` and `_encode`, and methods for scripts on top of `_request` and `post`."""
 
     paces_reconnects = True
@@ -170,13 +168,6 @@ class CallClient(Client):
             self.recording.note_unchecked(name)
         return None
 
-    def _run_check(self, name: str, sent: Any, received: Any) -> RequestFailure | None:
-        try:
-            wrong = error_in(self.user.check(sent, received))
-        except (ServerError, NotDone) as error:
-            return _declared(error)
-        return self._violation(PAYLOAD, name, self._example(sent), as_bytes(received), wrong) if wrong else None
-
     def classify_error(self, failure: ServerError, sent: Any, received: Any) -> tuple[ServerError, bool]:
         """Return an error as `check` classifies it, and whether that accepts it. It never becomes a violation."""
         try:
@@ -188,21 +179,6 @@ class CallClient(Client):
                 raise
             failure.is_refusal = isinstance(raised, NotDone)
             return failure, False
-
-    def _example(self, sent: Any) -> bytes:
-        """Return what a violation records of its request. Parameters may be credentials."""
-        return b""
-
-    def _compare(self, name: str, result: Any, expect: Any) -> RequestFailure | None:
-        try:
-            wrong = wrong_result(expect, result)
-        except (ServerError, NotDone) as error:
-            return _declared(error)
-        if wrong is None:
-            return None
-        detail = f"{wrong.text}: {wrong.detail}" if wrong.detail else wrong.text
-        self._violation(PAYLOAD, name, as_bytes(wrong.expected), as_bytes(repr(result)), detail)
-        return UnexpectedResult(f"{name}: {detail}" if self.connector.is_reader else PAYLOAD)
 
     # -- pushes --------------------------------------------------------------------------------------------------
 
@@ -276,8 +252,3 @@ class CallClient(Client):
         self.connection = self._connection_to(endpoint._replace(max_message_bytes=limit_bytes))
         self.connection.on_push = self.inbox.deliver
         self.connector.is_reader = True
-
-
-def _declared(error: ServerError | NotDone) -> ServerError:
-    """Return the failure that a script's check has raised."""
-    return error if isinstance(error, ServerError) else ServerError(str(error), is_refusal=True)

@@ -3,7 +3,7 @@
 import functools
 import inspect
 import logging
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, cast
 
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.recording.failures import ServerError
@@ -41,7 +41,12 @@ class PushHooks(ConnectionHooks):
         """
 
 
-_PARAMETERS: Final = {"on_connect": ("self",), "leader_hint": ("self", "error"), "on_push": ("self", "name", "payload")}
+_PARAMETERS: Final = {
+    "on_connect": ("self",),
+    "leader_hint": ("self", "error"),
+    "on_push": ("self", "name", "payload"),
+    "check": ("self", "sent", "received"),
+}
 
 
 @functools.lru_cache(maxsize=256)
@@ -53,6 +58,13 @@ def defines(user_class: type, hook: str) -> bool:
     if not issubclass(user_class, ConnectionHooks) or (hook == "on_push" and not issubclass(user_class, PushHooks)):
         logger.warning("swarmproof does not call %s.%s: this kind of user has no such hook", user_class.__name__, hook)
         return False
+    return is_usable(cast(type, user_class), hook, predates_hook=user_class.predates_hooks)
+
+
+@functools.lru_cache(maxsize=256)
+def is_usable(user_class: type, hook: str, *, predates_hook: bool) -> bool:
+    """Whether the class's method has the hook's parameters. If not, it warns if `predates_hook`, or else raises."""
+    method = getattr(user_class, hook)
     try:
         inspect.signature(method).bind(*_PARAMETERS[hook])
         if not (inspect.iscoroutinefunction(method) or inspect.isgeneratorfunction(method)):
@@ -60,7 +72,7 @@ def defines(user_class: type, hook: str) -> bool:
     except TypeError:
         pass
     problem = f"{user_class.__name__}.{hook} must be a plain method of ({', '.join(_PARAMETERS[hook])})"
-    if not user_class.predates_hooks:
+    if not predates_hook:
         raise OptionMistake(problem)
     logger.warning("%s, or swarmproof does not call it", problem)
     return False

@@ -469,10 +469,8 @@ class BaseConnection:
             self._break(ConnectionLost(_CLOSED_INSIDE_REPLY if error is not None else ended))
 
     def _break_malformed(self, error: RemoteProtocolError) -> None:
-        kind = self.session.malformed_kind
-        self._strays.report(kind, str(error), None, None, request_fails=bool(self._pending))
-        text = kind if error.reason == kind else f"{kind}: {error.reason}"
-        self._break(ConnectionLost(AFTER_MALFORMED), oldest=CheckFailed(text))
+        self._strays.report(self.session.malformed_kind, str(error), None, None, request_fails=bool(self._pending))
+        self._break(ConnectionLost(AFTER_MALFORMED), oldest=CheckFailed(self.session.describe_error(error)))
 
     def lose(self, failure: RequestFailure) -> None:
         """The connection is over."""

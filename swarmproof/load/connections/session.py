@@ -124,6 +124,10 @@ class Session:
         """A request id as the number it was issued as; None when it cannot be one of ours."""
         return request_id if isinstance(request_id, int) else None
 
+    def describe_error(self, error: RemoteProtocolError) -> str:
+        """The text of the request that fails with `error`. It is a row of the error table, so it has no values."""
+        return self.malformed_kind if error.reason == self.malformed_kind else f"{self.malformed_kind}: {error.reason}"
+
     def example(self, reply: Any) -> bytes:
         """Some bytes of a reply, for the record of a violation."""
         return redact(repr(reply)[:1024]).encode()[:256]

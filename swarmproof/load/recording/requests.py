@@ -50,6 +50,7 @@ from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, LATE_REPLY, UNRETURNED_IDS
 from swarmproof.records.service.control_counts import control_counts
+from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.service.user_service import UserService
 from swarmproof.records.tracking.call_log import OBSERVERS
@@ -523,6 +524,11 @@ class Recording:
         except Exception as error:
             internal_errors.add_and_log(error)
             raise
+
+    @bookkeeping
+    def note_gap(self, name: str, kind: GapKind, member: str = "") -> None:
+        """A reply to this operation was accepted, although a part of it was not compared."""
+        recorder.evidence.replies.note(self.operation(name), kind, member)
 
     @bookkeeping
     def violation(

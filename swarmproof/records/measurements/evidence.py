@@ -25,6 +25,7 @@ from swarmproof.records.service.control_counts import CountsByProcess
 from swarmproof.records.service.diverted_samples import DivertedSamples
 from swarmproof.records.service.hop_counts import HopCounts
 from swarmproof.records.service.interruptions import Interruptions
+from swarmproof.records.service.reply_gaps import ReplyGaps
 from swarmproof.records.service.routes import Redirects
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import note_failure
@@ -258,6 +259,7 @@ class Evidence:
         self.load = LoadAccount()
         self.interruptions = Interruptions()
         self.redirects = Redirects()
+        self.replies = ReplyGaps()
         self.diverted_samples = DivertedSamples()
         self.hops = HopCounts()
         self.stalls = Stalls()
@@ -503,6 +505,8 @@ class Evidence:
         for name in ("streams", "load", "interruptions", "redirects", "diverted_samples", "hops", "counts", "lateness"):
             if part := getattr(self, name).take():
                 taken[name] = part
+        if replies := self.replies.take():
+            taken["replies"] = replies
         if self.load.unattributed:
             taken["unattributed"], self.load.unattributed = self.load.unattributed, 0
         if self.stalls:
@@ -561,6 +565,7 @@ class Evidence:
             counted = self._seconds_of(str(kind), str(subject), str(text))
             counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
         self.streams.add(taken.get("streams", {}), shift_s)
+        self.replies.add(taken.get("replies", {}))
         self.redirects.add(taken.get("redirects", []), shift_s)
         self.diverted_samples.add(taken.get("diverted_samples", []), shift_s)
         self.hops.add(taken.get("hops", ()))

@@ -8,6 +8,7 @@ from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.report.changes.cells import time_text
 from swarmproof.report.changes.sentences import changes_text
 from swarmproof.report.contents import Contents
@@ -93,9 +94,10 @@ def _counted(store: LatencyStore, number: int) -> str:
 def reply_checks_text(contents: Contents) -> str:
     """Name the protocols in which the id and the payload of every reply to a task were checked; "" if there is none."""
     store, evidence = contents.latency, contents.latency.evidence
-    compared = evidence.compared - evidence.unchecked - evidence.heard
+    unchecked = evidence.unchecked | evidence.replies.operations(*GapKind)
+    compared = evidence.compared - unchecked - evidence.heard
     answered = {name for name in store.rows_in(Role.REQUEST) if store.outcomes(name)[OK]} - evidence.one_way
-    protocols = _protocols(answered) - _protocols((answered - compared) | evidence.unchecked)
+    protocols = _protocols(answered) - _protocols((answered - compared) | unchecked)
     return f"ids and payloads were checked ({name_some(sorted(protocols))})" if protocols else ""
 
 

@@ -209,7 +209,7 @@ def test_the_end_of_the_connection_is_no_reply(make: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    "change", [{"opcode": "nack"}, {"opcode": ABSENT}, {"msg_id": "0" * 16}, {"msg_id": 7}, {"extra": TOO_DEEP}]
+    "change", [{"opcode": "nack"}, {"device_id": "D"}, {"msg_id": "0" * 16}, {"msg_id": 7}, {"extra": TOO_DEEP}]
 )
 def test_wrong_acknowledgement(path: str, change: Any) -> None:
     peer = Device()

@@ -15,6 +15,9 @@ NEVER_SENT = "acknowledge a packet that was never sent"
 ANOTHERS = "acknowledge the packet of another connection"
 HALF = "close inside an acknowledgement"
 STUTTER = "begin an acknowledgement, and then send it whole"
+OTHER_STATE = "report the opposite state"
+OTHER_DEVICE = "name another device"
+ERROR_STATUS = "report an error in a member of its own"
 # Alone on the wire for so long that the client reads it alone.
 STUTTER_S = 0.01
 
@@ -67,6 +70,19 @@ class Device(MisbehavingServer):
 
 class FramedDevice(Device):
     framed = True
+
+
+class StatusDevice(Device):
+    """Its framed acknowledgement has no opcode, repeats the packet, and has a `status`."""
+
+    def _acknowledge(self, peer: Peer, packet: dict[str, Any]) -> None:
+        lies: dict[str, dict[str, object]] = {
+            OTHER_STATE: {"state": not packet["state"]},
+            OTHER_DEVICE: {"device_id": "another"},
+            ERROR_STATUS: {"status": "error"},
+        }
+        ack = {"status": "ack"} | {name: packet[name] for name in ("msg_id", "device_id", "state")}
+        self.send(peer, framed(ack | lies.get(self.misdeed(), {})))
 
 
 class RetriedDevice(Device):

@@ -16,6 +16,7 @@ from swarmproof.judge.checks.performance.measuring import Samples, why_inapplica
 from swarmproof.judge.checks.performance.selectors import expanded
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.judge.checks.performance.thresholds import limits_of
+from swarmproof.judge.checks.reply_gaps import describe_replies
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
 from swarmproof.load.fleet.monitoring.live_run import Live
@@ -118,7 +119,7 @@ def _checks_so_far(live: Live) -> Iterator[tuple[str, str, str]]:
     if broken:
         yield "protocol", INVALID, "; ".join(broken)
     else:
-        yield "protocol", SO_FAR, f"{grouped(answered)} replies matched their requests"
+        yield "protocol", SO_FAR, describe_replies(answered, live.store)
     if live.reset_note:
         yield "observed", "note", live.reset_note
     yield "outcomes", SO_FAR, f"{grouped(total.failed)} failed, {grouped(total.unknown)} with unknown outcome"
