@@ -98,7 +98,7 @@ def reply_checks_text(contents: Contents) -> str:
     compared = evidence.compared - unchecked - evidence.heard
     answered = {name for name in store.rows_in(Role.REQUEST) if store.outcomes(name)[OK]} - evidence.one_way
     protocols = _protocols(answered) - _protocols((answered - compared) | unchecked)
-    return f"ids and payloads were checked ({name_some(sorted(protocols))})" if protocols else ""
+    return f"ids and payloads were checked ({', '.join(sorted(protocols))})" if protocols else ""
 
 
 def _protocols(operations: set[str]) -> set[str]:
