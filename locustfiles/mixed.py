@@ -16,7 +16,6 @@ main.toml.
 from locust import between
 
 from swarmproof.load import options
-from swarmproof.load.fleet.startup.host_options import offer_further_hosts
 from swarmproof.locustfiles import envelope, f00d, raft_kv, websocket_echo, websocket_rpc
 
 # Mean 5 ms: about 200 requests a second for each user, 4,000 for twenty: a third of what one core can do.
@@ -27,7 +26,7 @@ options.offer_host("f00d", "tcp://127.0.0.1:9500", "F00D device")
 options.offer_host("echo", "ws://127.0.0.1:8080", "WebSocket echo server")
 options.offer_host("rpc", "ws://127.0.0.1:8082", "WebSocket RPC server")
 options.offer_host("kv", "kv://127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003", "Raft cluster (all its nodes)")
-offer_further_hosts(globals())
+options.offer_further_hosts(globals())
 
 
 class MixedEnvelope(envelope.Echo):

@@ -49,6 +49,8 @@ from swarmproof.load.timing.kernel_times import kernel_times
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
+from swarmproof.records.tracking.own_lateness import own_lateness
+from swarmproof.records.tracking.user_life import life_of, sender_of
 
 if TYPE_CHECKING:
     import _socket
@@ -246,7 +248,11 @@ class BaseConnection:
         """
         if self.is_open:
             return
-        self._opener.open(self._dial_node, deadline_s, attempt_timeout_s, on_attempt, self.node_count)
+        began_ns = monotonic_ns()
+        try:
+            self._opener.open(self._dial_node, deadline_s, attempt_timeout_s, on_attempt, self.node_count)
+        finally:
+            own_lateness.note_connecting(sender_of(life_of(getcurrent())), began_ns, monotonic_ns())
 
     def _dial_node(self, timeout_s: float) -> None:
         if self.user_url is not None:

@@ -7,7 +7,7 @@ machine are kept only as figures for each second: `Lateness`.
 
 import math
 from bisect import bisect_left, bisect_right
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
@@ -114,6 +114,8 @@ class Lateness:
         self.longest_us: Counter[int] = Counter()
         #: How long all arrivals of a rate waited for a free user while their process was not late.
         self.waited_us: Counter[int] = Counter()
+        #: The same for the users that waited for a connection, by their class.
+        self.connecting_us: dict[str, Counter[int]] = defaultdict(Counter)
         #: How long all replies lay unread whose times end at their arrival. Only tasks and groups include that.
         self.unread_us: Counter[int] = Counter()
         #: The same for the replies of Locust's HTTP clients, whose response times include it.
@@ -126,9 +128,12 @@ class Lateness:
         if late_us > self.longest_us.get(second, 0):
             self.longest_us[second] = late_us
 
-    def take(self) -> dict[str, dict[int, int]]:
+    def take(self) -> dict[str, Any]:
         """Return and forget the figures, as plain data for `add`."""
-        taken = {}
+        taken: dict[str, Any] = {}
+        if self.connecting_us:
+            taken["connecting_us"] = {name: dict(seconds) for name, seconds in self.connecting_us.items()}
+            self.connecting_us.clear()
         for name in ("longest_us", *_SUMS):
             if seconds := getattr(self, name):
                 taken[name] = dict(seconds)
@@ -142,3 +147,6 @@ class Lateness:
         for name in _SUMS:
             for second, sum_us in taken.get(name, {}).items():
                 getattr(self, name)[int(second) + shift_s] += int(sum_us)
+        for class_name, seconds in taken.get("connecting_us", {}).items():
+            for second, sum_us in seconds.items():
+                self.connecting_us[str(class_name)][int(second) + shift_s] += int(sum_us)

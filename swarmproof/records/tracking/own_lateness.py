@@ -1,7 +1,7 @@
 """Measures when this process is late: from when a timer is due or a reply has come, until it has dealt with that.
 
-An arrival that finds no free user waits for the server. Only the part of that wait in which the process was late is
-the generator's own, because the users were then kept from going on.
+An arrival that finds no free user waits for the server, and so does a user that connects. Only the part of such a wait
+in which the process was late is the generator's own, because the users were then kept from going on.
 """
 
 from bisect import bisect_right
@@ -47,13 +47,22 @@ class OwnLateness:
 
     def note_wait(self, due_ns: int, free_ns: int, arrivals: int = 1) -> None:
         """Note arrivals that were due at `due_ns`, and for which users have become free only now, at `free_ns`."""
-        waited_ns = free_ns - due_ns
-        if due_ns < self._ends_ns[-1]:
-            first = bisect_right(self._ends_ns, due_ns)
-            waited_ns -= self._totals_ns[-1] - self._totals_ns[first]
-            waited_ns -= self._ends_ns[first] - max(self._begins_ns[first], due_ns)
-        if waited_ns > 0:
+        if waited_ns := self._on_time_ns(due_ns, free_ns):
             recorder.evidence.lateness.waited_us[free_ns // NS_PER_S] += arrivals * waited_ns // NS_PER_US
+
+    def note_connecting(self, class_name: str, began_ns: int, now_ns: int) -> None:
+        """Note that a user of this class has waited for a connection until now."""
+        if waited_ns := self._on_time_ns(began_ns, now_ns):
+            recorder.evidence.lateness.connecting_us[class_name][now_ns // NS_PER_S] += waited_ns // NS_PER_US
+
+    def _on_time_ns(self, since_ns: int, now_ns: int) -> int:
+        """Return for how much of the period that ends now this process was not late."""
+        length_ns = now_ns - since_ns
+        if since_ns < self._ends_ns[-1]:
+            first = bisect_right(self._ends_ns, since_ns)
+            length_ns -= self._totals_ns[-1] - self._totals_ns[first]
+            length_ns -= self._ends_ns[first] - max(self._begins_ns[first], since_ns)
+        return max(length_ns, 0)
 
 
 own_lateness: Final = OwnLateness()

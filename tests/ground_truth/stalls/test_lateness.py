@@ -18,9 +18,9 @@ from tests.ground_truth.stalls.test_simulated import Stalling, held
 
 
 class Late(Stalling):
-    """Each request waits `waited_s` for a free user, then up to `late_s` for the generator, and takes `took_s`."""
+    """Each request waits `waited_s` for a free user or a connection, then up to `late_s` for the generator, and takes `took_s`."""
 
-    def __init__(self, *, took_s=0.0005, late_s=0.008, waited_s=0.0, is_recorded=True):
+    def __init__(self, *, took_s=0.0005, late_s=0.008, waited_s=0.0, is_recorded=True, connects=False):
         super().__init__(0, end_s=10)
         self.lateness = Lateness()
         for due_s in (number / 100 for number in range(980)):
@@ -29,7 +29,8 @@ class Late(Stalling):
             self.recorder.record("GET /", self.ns(due_s), call_ns, call_ns + int(took_s * 1e9))
             if is_recorded:
                 self.lateness.note(call_ns // 10**9, int(own_s * 1e6))
-                self.lateness.waited_us[free_ns // 10**9] += int(waited_s * 1e6)
+                waits = self.lateness.connecting_us[""] if connects else self.lateness.waited_us
+                waits[free_ns // 10**9] += int(waited_s * 1e6)
 
     def case(self, *limits):
         case = super().case(*limits)
@@ -52,6 +53,7 @@ class Late(Stalling):
         ({"late_s": 0.0002}, True),
         ({"took_s": 0.003}, False),
         ({"waited_s": 0.003}, False),
+        ({"waited_s": 0.003, "connects": True}, False),
         ({"is_recorded": False}, False),
     ],
 )

@@ -63,7 +63,7 @@ def test_the_command_that_repeats_a_run(tmp_path, facts, command):
         ({"invocation": {"way": "run"}, "origin": {"file": "/a.toml"}}, []),
         ({"invocation": {"way": "run"}, "origin": {"file": "/a b.py"}}, ["swarmproof new plan '/a b.py'"]),
         ({"load": {"locustfile_paths": "a.py"}}, ["swarmproof new plan a.py"]),
-        (MAIN | {"invocation": {"way": "main-job", "is_plan_stored": True}}, ["swarmproof run DIR/plan.toml"]),
+        (MAIN | {"invocation": {"way": "main-job", "is_plan_stored": True}}, []),  # it has a plan file
     ],
 )
 def test_advice_on_a_key_says_how_to_get_a_plan_if_the_run_had_none(tmp_path, facts, commands):

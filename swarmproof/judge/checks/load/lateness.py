@@ -43,7 +43,7 @@ def _large_in(store: LatencyStore, name: str | None, percent: int) -> LargeLaten
     floor_us = 0 if is_read_late else store.histogram(name, SERVICE).percentile_us(percent)
     if not supports(whole.total, percent) or measured_us - floor_us < least_us:
         return None
-    seconds, discount = store.seconds(name), LatenessDiscount(store)
+    seconds, discount = store.seconds(name), LatenessDiscount(store, name)
     times = {at_s: store.timed(name, at_s, at_s + 1) for at_s in seconds[:: math.ceil(len(seconds) / _MAX_SECONDS)]}
     on_time = (
         discount.of_requests(at_s, one, store.histogram(name, SERVICE, at_s, at_s + 1), is_read_late=is_read_late)

@@ -5,7 +5,7 @@ lowered, the most delayed first, within three measured bounds:
 
     the floor    no time falls below the service time of the same rank
     each time    loses no more than the longest lateness of a process allows
-    all times    lose no more than the requests' delay before sending, less their waits for a free user
+    all times    lose no more than the requests' delay before sending, less their waits for a free user or connection
 
 So a slow server remains slow, and so does the wait behind it. Service times exist only for requests. The times of
 tasks and groups, and those that include a late reading of the reply, have about the quickest one as their floor.
@@ -27,10 +27,13 @@ _TURNS: Final = 2
 
 
 class LatenessDiscount:
-    """Removes the generator's lateness from the times that ended in one second."""
+    """Removes the generator's lateness from the times that ended in one second. `name` is that of their request."""
 
-    def __init__(self, store: LatencyStore) -> None:
+    def __init__(self, store: LatencyStore, name: str | None = None) -> None:
         self._run, self._recorded = store.viewed, store.evidence.lateness
+        classes = {sender for sender, operation in store.sources() if name in (None, operation)}
+        #: A wait for a connection is known only by its class, so it counts for each name of that class.
+        self._connecting = [seconds for sender, seconds in self._recorded.connecting_us.items() if sender in classes]
         self._blur_s = math.ceil(store.span().blur_s)
 
     def most_us(self) -> int:
@@ -43,6 +46,8 @@ class LatenessDiscount:
         service = service.highest(times.total)  # `times` lacks the sends without a reply
         if service.total == times.total and service.sum_us < times.sum_us:
             total_us = self._sent_late_us(at_s) if self._recorded.waited_us[at_s] else math.inf
+            if connecting_us := sum(seconds[at_s] for seconds in self._connecting):
+                total_us = min(total_us, max(times.sum_us - service.sum_us - connecting_us, 0))
             times = _lowered(times, service, _TURNS * longest_us, total_us)
         if is_read_late and (unread_us := self._recorded.timed_unread_us[at_s]):
             times = _lowered(times, self._floor(at_s, times, unread_us), longest_us, unread_us)
@@ -69,7 +74,8 @@ class LatenessDiscount:
 
     def _sent_late_us(self, at_s: int) -> int:
         response, service = (self._run.histogram(None, kind, at_s, at_s + 1) for kind in (RESPONSE, SERVICE))
-        return max(response.sum_us - service.sum_us - self._recorded.waited_us[at_s], 0)
+        connecting_us = sum(seconds[at_s] for seconds in self._recorded.connecting_us.values())
+        return max(response.sum_us - service.sum_us - self._recorded.waited_us[at_s] - connecting_us, 0)
 
 
 def includes_reading(store: LatencyStore, name: str | None) -> bool:

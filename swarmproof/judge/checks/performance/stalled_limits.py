@@ -116,7 +116,7 @@ def _on_time(samples: Samples) -> Callable[[int, int], Histogram] | None:
     is_of_waits = limit.is_upper and limit.is_of_distribution and (not info or info.kind == GROUP)
     if not (is_of_waits and store.evidence.lateness):
         return None
-    discount, is_read_late = LatenessDiscount(store), includes_reading(store, samples.request)
+    discount, is_read_late = LatenessDiscount(store, samples.request), includes_reading(store, samples.request)
 
     @cache
     def in_second(at_s: int) -> Histogram:
