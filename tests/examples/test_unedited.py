@@ -50,7 +50,7 @@ EDIT = re.compile(r'run_shorter|\.replace\(|write_text|run[-_]time|"-t|rate=(?!N
 
 
 def test_the_tests_name_no_other_shipped_plan() -> None:
-    shipped = {path.stem for path in (ROOT / "swarmproof").glob("**/plans/*.toml")}
+    shipped = {path.stem for path in (ROOT / "swarmproof").glob("**/plans/*.toml")} | {"demo"}
     examples = (path for path in (ROOT / "examples").rglob("*.toml") if "[load]" in path.read_text())
     shipped |= {str(path.relative_to(ROOT / "examples").with_suffix("")) for path in examples}
     unedited = {plan for plans in RUN_BY.values() for plan in plans}

@@ -18,7 +18,7 @@ from tests.ground_truth.stalls.test_simulated import Stalling, held
 
 
 class Late(Stalling):
-    """Each request waits `waited_s` for a free user or a connection, then up to `late_s` for the generator, and takes `took_s`."""
+    """Each request waits `waited_s` for a user or connection, up to `late_s` for the generator, and takes `took_s`."""
 
     def __init__(self, *, took_s=0.0005, late_s=0.008, waited_s=0.0, is_recorded=True, connects=False):
         super().__init__(0, end_s=10)
