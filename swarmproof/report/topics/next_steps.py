@@ -39,7 +39,7 @@ def completed(step: str, contents: Contents) -> str:
     if not _has_plan_file(contents):
         step = step.replace("`claims`", "--claims")
         if key := PLAN_KEY.search(step):
-            step += f" ({key[0]} needs a plan file{_how_to_get_plan(contents)})"
+            step += f" ({key[0]} {_where_key_belongs(contents)})"
     step = _with_log_paths(spell_options(step, contents.info), concerned, contents)
     return _COMMAND.sub(lambda found: f"{found[0]} {shell_command(_arguments(found[1], contents))}", step)
 
@@ -61,13 +61,13 @@ def _has_plan_file(contents: Contents) -> bool:
     return info.invocation.is_plan_stored or not info.invocation.way  # earlier releases may not have recorded the file
 
 
-def _how_to_get_plan(contents: Contents) -> str:
+def _where_key_belongs(contents: Contents) -> str:
     source = plan_source(contents.info, contents.run.path)
     if contents.info.way is Way.MAIN_JOB and contents.info.invocation.is_plan_stored:
-        return ": that of the main job is locustfiles/main.toml"
+        return "belongs in locustfiles/main.toml"
     if source.endswith(".py") and "," not in source:
-        return f", which `{shell_command(['swarmproof', 'new', 'plan', source])}` writes"
-    return ""
+        return f"needs a plan file, which `{shell_command(['swarmproof', 'new', 'plan', source])}` writes"
+    return "needs a plan file"
 
 
 def _with_log_paths(step: str, concerned: set[str], contents: Contents) -> str:
