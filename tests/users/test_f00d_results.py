@@ -84,6 +84,13 @@ def test_the_script_checks_other_members(tmp_path: Path, mode: tuple[str, ...], 
 
 
 @pytest.mark.extended
+def test_members_that_the_form_of_reply_cannot_have_are_the_scripts_mistake(tmp_path: Path) -> None:
+    with StatusDevice() as device:
+        result = load(device, tmp_path, "--ack=any", arguments="expect={'status': 'ack'}")
+    assert (result.returncode, "--ack framed" in result.console) == (2, True)
+
+
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("device_class", "options", "gap"),
     [

@@ -25,7 +25,7 @@ from swarmproof.load.recording.failures import (
     RequestFailure,
 )
 from swarmproof.protocols.calls.messages import as_bytes
-from swarmproof.protocols.f00d import PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
+from swarmproof.protocols.f00d import MAGIC, PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples, shared_metrics
@@ -185,6 +185,9 @@ class F00DClient(CheckingClient):
         received: Any
         if isinstance(reply, RawAck):
             received = reply.data
+            has_no_members = received == RAW_ACK or received.startswith(MAGIC.to_bytes(2))
+            if has_no_members and isinstance(expect, dict):
+                raise TypeError("expect= with a dict needs the members of a framed acknowledgement; use --ack framed")
             self.recording.note_gap(name, GapKind.BARE if self._ack == "raw" else GapKind.ANY)
         else:
             received = reply.members

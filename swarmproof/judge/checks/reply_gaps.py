@@ -13,7 +13,7 @@ _PHRASES: Final = {
     GapKind.BARE: "the ids and payloads of replies to {operation}: a bare ACK has neither",
     GapKind.ANY: "the ids and payloads of replies to {operation}: --ack any compares neither",
     GapKind.ABSENT: "the {members} of {operation}: replies did not repeat it",
-    GapKind.MEMBER: "{members} in replies to {operation}: no expect= or check covered that",
+    GapKind.MEMBER: "{members} in replies to {operation}: at least one request had no expect= or check for that",
 }
 #: The most specific comes first.
 _STEPS: Final = {

@@ -97,6 +97,26 @@ class FaultReach:
         protocols -= {server.target.protocol} if server.target else set()
         return any(target.protocol in protocols for target in self._standalone_victims(fault))
 
+    def hits_server_of(self, fault: FaultRecord, class_name: str) -> bool:
+        """Whether it can reach a class by way of its server, or of a target on which the plan says that this depends.
+
+        Unlike `reaches_class`, it takes the plan's word for the user's services. That suits a limit which the user set.
+        """
+        server, victims = self.server_of_class(class_name), [self._homes.get(member) for member in fault.members]
+        are_victims_known = bool(victims) and all(victims) and fault.kind != _COMMAND
+        if not (server and server.target and are_victims_known):
+            return self.reaches_class(fault, class_name)
+        return not self._with_dependencies(server.target).isdisjoint(victim.name for victim in victims if victim)
+
+    def _with_dependencies(self, target: TargetInfo) -> set[str]:
+        dependencies = {one.name: one.depends_on for one in self._info.targets}
+        found, pending = set(), [target.name]
+        while pending:
+            if (name := pending.pop()) not in found:
+                found.add(name)
+                pending += dependencies.get(name, ())
+        return found
+
     def server_of_class(self, class_name: str) -> Server | None:
         """Return None if its server is unknown, or it uses several."""
         return self._servers.get(class_name)

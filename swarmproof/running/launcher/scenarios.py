@@ -4,7 +4,8 @@ import os
 from importlib import resources
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE, is_built_in
+from swarmproof.load.fleet.joining.scripts import edited_main_users
+from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_built_in
 from swarmproof.targets.runtime.errors import TargetError
 
 __all__ = ["SCENARIOS_PACKAGE", "find_locustfiles", "find_scenario", "is_built_in", "scenario_names"]
@@ -27,6 +28,8 @@ def find_locustfiles(names: str, beside: Path | None = None) -> list[Path]:
 
 
 def _find(name: str, beside: Path | None) -> list[Path]:
+    if name == MAIN_SCENARIO and beside is not None and (edited := edited_main_users(beside)):
+        return [edited.resolve()]
     if name in scenario_names():
         return [Path(str(resources.files(SCENARIOS_PACKAGE) / f"{name}.py"))]
     for base in (*([beside] if beside is not None else []), Path()):

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO
 from swarmproof.protocols.host import BadHost, parse_host
 from swarmproof.running.plan.built_in import MAIN_PLAN
 from swarmproof.running.plan.errors import PlanError
@@ -20,7 +21,6 @@ from swarmproof.targets.runtime.agent.folder import has_agent
 
 Values = dict[str, Any]
 
-SCENARIO: Final = "mixed"
 #: A shorter test has no room for load, an election and the recovery.
 SHORTEST_WITH_KILL_S: Final = 5.0
 #: The keys of [load] that are replaced by an option of another name.
@@ -43,8 +43,6 @@ class Job:
     run_dir: str = ""
     launch: dict[str, Any] = field(default_factory=dict)
     plan_file: str = str(MAIN_PLAN)
-    #: The path of mixed.py, if it differs from the one that came with the package.
-    locustfile: str | None = None
     #: The host options of all user classes, including those that the user has added.
     host_options: list[str] = field(default_factory=list)
     #: The long options on the command line, such as `rate`. They replace the plan's keys of those names.
@@ -58,7 +56,7 @@ class Job:
     @property
     def idle(self) -> list[str]:
         """The host options that no running class uses."""
-        known = (*map(key_of, MULTI_TARGET[SCENARIO]), *self.host_options)
+        known = (*map(key_of, MULTI_TARGET[MAIN_SCENARIO]), *self.host_options)
         return [option for option in dict.fromkeys(known) if option not in self.hosts]
 
     @property
@@ -91,9 +89,9 @@ def adjusted_plan(job: Job) -> AdjustedPlan:
     file = Path(job.plan_file)
     text = read_plan_text(file)
     plan, values = parse_plan(text, str(file), file.parent), read_values(text, str(file), file.parent)
-    if plan.load.locustfile.removesuffix(".py") != SCENARIO:
+    if plan.load.locustfile != MAIN_SCENARIO:
         raise PlanError(
-            f'{file}: plain `locust` runs the classes of mixed.py, so it needs locustfile = "{SCENARIO}"; '
+            f'{file}: plain `locust` runs the classes of mixed.py, so it needs locustfile = "{MAIN_SCENARIO}"; '
             "add your classes there, or use `swarmproof run` for this plan"
         )
     servers = _servers_of(job, plan)
@@ -117,7 +115,7 @@ def _servers_of(job: Job, plan: Plan) -> dict[str, str]:
     kinds = {table.name or table.kind: table.kind for table in plan.target}
     in_plan = set(map(key_of, plan.load.options))
     options = [option for option in (*job.hosts, *job.idle) if option not in in_plan]
-    found = {option: target_for(SCENARIO, option, kinds) for option in options}
+    found = {option: target_for(MAIN_SCENARIO, option, kinds) for option in options}
     for option, name in found.items():
         if name is None and option in job.hosts and job.hosts[option] is None:
             raise PlanError(
@@ -152,7 +150,6 @@ def _adjusted_target(table: Values, address: str | None, *, web: bool) -> Values
 
 def _adjusted_load(load: Values, job: Job) -> Values:
     given = {
-        "locustfile": job.locustfile or SCENARIO,
         "users": job.users,
         "spawn_rate": job.spawn_rate,
         "run_time": job.run_time_s and f"{job.run_time_s}s",

@@ -73,7 +73,8 @@ def _never_reached(plan: Plan, schedule: Sequence[ScheduledFault]) -> list[str]:
         if dues and not late:
             continue
         first_s = min(late) if late else _first_s(spec)
-        some = f"{len(late)} of its {len(dues)} injections are" if len(late) < len(dues) else "it is first"
+        some = f"{len(late)} of its {len(dues)} injections come too late; the first of those is"
+        some = some if len(late) < len(dues) else "it is first"
         # A scheduled fault that is not injected makes the verdict unknown. A repeated one is not scheduled that late.
         so = "the verdict will be unknown" if late else "it is never injected"
         found.append(

@@ -2,7 +2,7 @@
 
     p99{envelope echo} < 5ms                     the whole run
     p99{kv append} during faults < 500ms         before | during | after faults: a phase of the run
-    fail_ratio without faults <= 0               each user class that no fault could reach
+    fail_ratio without faults <= 0               each user class whose server had no fault
     fail_ratio over 10s < 1%                     every sliding window of ten seconds; the worst one counts
     fail_ratio over 10s < 5% abort               and end the run as soon as it is missed
     mean{tokens per second} > 20                 a metric or group, in place of a request name
@@ -96,7 +96,7 @@ class Limit:
     value: float
     unit: str | None
     aborts: bool
-    #: Whether it applies to each user class that no fault could reach, and to no other request.
+    #: Whether it applies to each user class whose server had no fault, and to no other request.
     is_without_faults: bool = False
 
     @property

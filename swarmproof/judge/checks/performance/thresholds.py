@@ -63,7 +63,7 @@ def assess(case: "Case") -> Assessment:
         elif _was_stopped_before_its_fault(case, limit):
             skipped.append(f"threshold {limit.left}: the run was stopped before any fault")
         elif limit.is_without_faults and case.latency and not limits_by_class(case, limit):
-            skipped.append(f"threshold {limit.left}: no class sent requests without a fault or a tolerance")
+            skipped.append(f"threshold {limit.left}: every class may have met a fault, or has a tolerance")
         else:
             result = _result_of(case, limit)
             if throttled and result.holds:

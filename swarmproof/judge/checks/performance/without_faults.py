@@ -1,4 +1,4 @@
-"""A limit such as `fail_ratio without faults <= 0`, which applies to each user class that no fault could reach."""
+"""A limit such as `fail_ratio without faults <= 0`, which applies to each user class whose server had no fault."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -22,10 +22,12 @@ def limits_by_class(case: "Case", limit: Limit) -> dict[str, Limit]:
     """Return the same limit on each class that sent requests, had no fault, and has no tolerance for its failures."""
     accounts = case.latency.evidence.load.classes if case.latency else {}
     faults = [fault for fault in case.faults_and_spikes if fault.chosen or fault.took_effect]
+    active = sorted(name for name, account in accounts.items() if name and account.requests)
+    spared = (name for name in active if not any(case.reach.hits_server_of(fault, name) for fault in faults))
     return {
         name: replace(limit, operation=str(Selector(Kind.CLASS, name)), is_without_faults=False)
-        for name, account in sorted(accounts.items())
-        if name and account.requests and not case.reach.faults_of_class(faults, name) and not _is_excused(case, account)
+        for name in spared
+        if not _is_excused(case, accounts[name])
     }
 
 

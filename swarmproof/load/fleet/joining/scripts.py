@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.messages import Script
-from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE, is_installed, user_modules
+from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_installed, user_modules
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -39,6 +39,13 @@ def is_copy_of_scenario(file: Path) -> bool:
     """Whether it equals the built-in locustfile of its name, as in a clone beside an installed wheel."""
     digest = digest_of(Path(str(resources.files(SCENARIOS_PACKAGE))) / file.name)
     return bool(digest) and digest == digest_of(file)
+
+
+def edited_main_users(folder: Path) -> Path | None:
+    """Return the mixed.py of a clone's locustfiles/ if it was edited, while swarmproof is installed from a wheel."""
+    file = folder / f"{MAIN_SCENARIO}.py"
+    is_of_clone = file.is_file() and (folder / "_main.py").is_file()
+    return file if is_of_clone and not is_copy_of_scenario(file) else None
 
 
 def describe_script(environment: Environment, start_folder: Path) -> Script:

@@ -23,6 +23,11 @@ def host_option_of(user: type[User]) -> str:
     return str(getattr(user, "host_option", "")).replace("-", "_")
 
 
+def address_of(user: type[User], environment: Environment) -> str:
+    """Return the value of a class's host option; "" if it has none."""
+    return str(getattr(environment.parsed_options, host_option_of(user), "") or "")
+
+
 def offer_further_hosts(namespace: Mapping[str, Any]) -> None:
     """Add the host options that the classes of a module name, and that nothing else has offered.
 
@@ -49,7 +54,7 @@ def _address_for(user: type[User], address: str) -> str:
 def _point_stock_users(environment: Environment, **_: Any) -> None:
     """Locust's own user classes know only `host`. A worker has the master's options by the start of a test."""
     for user in environment.user_classes:
-        address = getattr(environment.parsed_options, host_option_of(user), "")
+        address = address_of(user, environment)
         reads_option_itself = hasattr(user, "resolved_host_text")
         if address and not reads_option_itself:
             user.host = address

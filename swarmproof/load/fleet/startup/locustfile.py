@@ -14,6 +14,7 @@ from locust.runners import WorkerRunner
 from swarmproof.load.fleet.environment_state import IS_HOST_FIXED
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.processes.attached import COMMANDER
+from swarmproof.load.fleet.startup.host_options import address_of
 from swarmproof.load.fleet.startup.hosts import UnknownPort, is_http, point_at_targets, separate_ports
 from swarmproof.load.fleet.startup.jobs import PlanContext
 from swarmproof.load.fleet.startup.script_output import announce_host
@@ -62,9 +63,8 @@ def apply_plan(
             replace(RunSettings.of(options), replaced_hosts=replaced).store(options)
     except UnknownPort as error:
         refuse(str(error))
-    without = (
-        [] if worker or environment.host else [one.__name__ for one in environment.user_classes if _lacks_host(one)]
-    )
+    unaddressed = (one for one in environment.user_classes if _lacks_host(one) and not address_of(one, environment))
+    without = [] if worker or environment.host else [one.__name__ for one in unaddressed]
     if without and environment.web_ui is None:
         remedy = "set one with --host, in [load] or in the class"
         if names := " and of ".join(context.portless_targets):

@@ -15,11 +15,11 @@ from typing import Any, Final, NoReturn
 from locust.argument_parser import DEFAULT_CONFIG_FILES, get_empty_argument_parser, get_parser
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
-from swarmproof.load.fleet.joining.scripts import is_copy_of_scenario
+from swarmproof.load.fleet.joining.scripts import edited_main_users
 from swarmproof.load.fleet.startup.host_options import host_option_of, user_classes_in
 from swarmproof.load.fleet.startup.launch import is_planned
 from swarmproof.load.fleet.startup.plan_options import key_of
-from swarmproof.load.fleet.startup.used_files import SCENARIOS_PACKAGE
+from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE
 from swarmproof.load.locust_adapter.locust_help import asks_for_help
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop
@@ -29,20 +29,13 @@ from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
 _PLAN: Final = "main.toml"
-_USERS: Final = "mixed"
 
 
 def users_in(folder: Path) -> tuple[Any, ...]:
     """Return the user classes of the main job whose locustfile is in this folder."""
     # Locust has put the locustfile's folder on the import path.
-    module = import_module(_USERS if _has_own_users(folder) else f"{SCENARIOS_PACKAGE}.{_USERS}")
+    module = import_module(MAIN_SCENARIO if edited_main_users(folder) else f"{SCENARIOS_PACKAGE}.{MAIN_SCENARIO}")
     return user_classes_in(vars(module))
-
-
-def _has_own_users(folder: Path) -> bool:
-    """Whether mixed.py was edited in a clone, while swarmproof is installed from a wheel."""
-    file = folder / f"{_USERS}.py"
-    return file.is_file() and not is_copy_of_scenario(file)
 
 
 def hand_over_to_supervisor(users: Sequence[Any], folder: Path | None = None) -> None:
@@ -67,20 +60,17 @@ def hand_over_to_supervisor(users: Sequence[Any], folder: Path | None = None) ->
         require_unix("the main job, which starts servers,")
     except TargetError as error:
         _refuse(str(error))
-    job = _job(options, users) | (_own_files(folder) if folder else {})
+    job = _job(options, users) | _plan_in(folder)
     command = own_program(SUPERVISOR, json.dumps(job), *sys.argv[1:])
     flush_or_drop(sys.stdout)
     os.execve(command[0], command, os.environ | own_environment())
 
 
-def _own_files(folder: Path) -> dict[str, str]:
-    """The fields of the job that name files in this folder."""
-    plan, found = folder / _PLAN, {}
-    if plan.is_file():  # messages name it, so a short path is better
-        found["plan_file"] = str(plan.relative_to(Path.cwd()) if plan.is_relative_to(Path.cwd()) else plan)
-    if _has_own_users(folder):
-        found["locustfile"] = str(folder.absolute() / f"{_USERS}.py")
-    return found
+def _plan_in(folder: Path | None) -> dict[str, str]:
+    """Return the job's field for the plan in this folder. Messages name it, so a short path is better."""
+    if folder is None or not (plan := folder / _PLAN).is_file():
+        return {}
+    return {"plan_file": str(plan.relative_to(Path.cwd()) if plan.is_relative_to(Path.cwd()) else plan)}
 
 
 def _host_options(users: Sequence[Any]) -> list[str]:

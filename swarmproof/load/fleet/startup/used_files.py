@@ -13,6 +13,8 @@ from typing import Any, Final
 from swarmproof.core.portable.text import site_folders
 
 SCENARIOS_PACKAGE: Final = "swarmproof.locustfiles"
+#: The user classes of the main job.
+MAIN_SCENARIO: Final = "mixed"
 #: More than a run could send.
 _MAX_OPENED: Final = 20_000
 #: The absolute paths of the feeds that this process has declared.

@@ -78,8 +78,8 @@ def envelope_server(fails_every):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("workers", [0, 2])
-def test_further_protocols_and_five_nodes(checkout, workers):
+@pytest.mark.parametrize(("source", "workers"), [(None, 0), (None, 2), ("locustfiles/main.toml", 0)])
+def test_further_protocols_and_five_nodes(checkout, source, workers):
     assert swarmproof("new", "protocol", "lines", directory=checkout).returncode == 0
     for file in (checkout / "lines").glob("lines_*.py"):
         shutil.copy(file, checkout / "locustfiles")
@@ -88,7 +88,8 @@ def test_further_protocols_and_five_nodes(checkout, workers):
     append(plan, block_with("lines_server.py") + WEB_SERVER)
     append(checkout / "locustfiles/mixed.py", block_with("class MixedLines") + WEB_USER)
     with RealRun(checkout) as run:
-        run.start(None, "-t", "10s", command="locust", users=24, rate=200, expect_workers=workers)
+        command = "run" if source else "locust"
+        run.start(source, "-t", "10s", command=command, users=24, rate=200, expect_workers=workers)
         for _ in range(workers):
             run.add_worker(None)
         result = run.finish()
@@ -133,3 +134,19 @@ def test_a_server_that_a_button_kills_may_fail(checkout):
     assert result.fields.requests["envelope connect"].failed > 0
     assert (result.returncode, limit_of(result)["holds"]) == (0, True), result.console
     assert "MixedEnvelope" not in limit_of(result)["text"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("depends", "holds"), [("", False), ('depends_on = ["other"]', True)])
+def test_a_fault_on_an_added_server_excuses_only_those_that_depend_on_it(checkout, depends, holds):
+    other = WEB_SERVER.replace("pages", "other") + '[[fault]]\nkind = "kill"\ntarget = "other"\nat = "3s"\n'
+    append(checkout / "locustfiles/main.toml", f'{WEB_SERVER}{depends}\n{other}restart_after = "1s"')
+    failing = WEB_USER.replace('"/main.toml"', 'random.choice(["/main.toml"] * 20 + ["/none"]), name="page"')
+    append(
+        checkout / "locustfiles/mixed.py",
+        "import random" + failing + WEB_USER.replace("Pages", "Other").replace("pages", "other"),
+    )
+    classes = ["MixedEnvelope", "MixedPages", "MixedOther"]
+    result = real_run(checkout, None, *classes, "-t", "10s", command="locust", users=6, rate=None)
+    assert result.fields.requests["GET page"].failed > 0
+    assert limit_of(result)["holds"] is holds, result.console
