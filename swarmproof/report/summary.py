@@ -20,7 +20,6 @@ from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact
 from swarmproof.judge.answers import Decision, Finding, Question, Value
 from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME
-from swarmproof.judge.checks.performance.limits import Limit, stored_limits
 from swarmproof.judge.claims import KEYS, LINEARIZABLE
 from swarmproof.judge.kinds import (
     GENERATOR_TROUBLE,
@@ -33,6 +32,7 @@ from swarmproof.judge.kinds import (
     UNSERVED_USERS,
     USER_LIMIT,
 )
+from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.observations import DAMAGED_RECORDS

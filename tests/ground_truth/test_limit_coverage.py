@@ -9,9 +9,9 @@ from swarmproof.judge import judge
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import observations
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.limits import PHASES, split_limits
 from swarmproof.judge.history import read_history
 from swarmproof.judge.kinds import FAILED_REQUESTS
+from swarmproof.judge.limit_language.limits import PHASES, split_limits
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory

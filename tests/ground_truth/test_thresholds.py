@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.judge import judge
-from swarmproof.judge.checks.performance.limits import ThresholdError, read_limit, split_limits
 from swarmproof.judge.kinds import UNUSED_TOLERANCE, WEAK_THRESHOLD
+from swarmproof.judge.limit_language.limits import ThresholdError, read_limit, split_limits
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder
 from swarmproof.report.comparison.gate import GateError, read_change
 from swarmproof.running.plan.errors import PlanError

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit
+from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import parse_stages
 from swarmproof.users.websocket.keepalive import parse_interval_s

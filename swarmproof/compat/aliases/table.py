@@ -142,8 +142,8 @@ NAMES: Final[dict[str, Renamed]] = {
     "running.launcher.argument_check": {"main": f"{_PROGRAMS}:inspect_main"},
     "running.launcher.locust_process": _in(_PROGRAMS, "FINAL_READS PLANNED_LOCUST USERS_ROLES"),
     "judge.checks.performance.evidence": {"hidden_wait": _ADAPTERS},
-    "judge.checks.performance.limits": {
-        "find_operation": "judge.checks.performance.limit_names",
+    "judge.limit_language.limits": {
+        "find_operation": "judge.limit_language.limit_names",
         "measure": "judge.checks.performance.measuring",
     },
     "judge.models.answers": {"Answers": "compat.aliases.judge"},

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
+from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING
 from swarmproof.report.changes.detection import NOTICEABLE_US, Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row

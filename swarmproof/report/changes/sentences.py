@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from swarmproof.judge.checks.performance.limits import BEFORE, DURING
+from swarmproof.judge.limit_language.limits import BEFORE, DURING
 from swarmproof.report.changes.cells import number_text, share_text, time_text
 from swarmproof.report.changes.detection import Change, Measure
 from swarmproof.report.changes.subjects import Kind

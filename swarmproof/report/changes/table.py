@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 
 from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING
+from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING
 from swarmproof.judge.outages.baseline import ENOUGH, LUCK, Counts
 from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.records.measurements.histogram import Histogram

@@ -4,7 +4,7 @@ import re
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
-from swarmproof.judge.checks.performance.limits import ANY_PERCENTILE, RECOVERY, SUBJECT, percent_of
+from swarmproof.judge.limit_language.limits import ANY_PERCENTILE, RECOVERY, SUBJECT, percent_of
 
 _FORM: Final = re.compile(rf"{SUBJECT}\s*(?P<sign>[<>])\s*(?P<number>[+-]\s*[0-9]+(?:\.[0-9]+)?)\s*%\s*")
 SHARES: Final = ("fail_ratio", "unknown_ratio")

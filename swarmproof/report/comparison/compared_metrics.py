@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.judge.checks.performance.limits import percent_of
 from swarmproof.judge.checks.performance.measuring import metric_figure
+from swarmproof.judge.limit_language.limits import percent_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.report.comparison.variation import (

@@ -3,9 +3,9 @@
 import math
 
 from swarmproof.judge.checks.performance.diverted_limits import Diverted
-from swarmproof.judge.checks.performance.limit_names import find_metric
-from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.limit_language.limit_names import find_metric
+from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.report.comparison.change import FAILED, KEPT, Change, NameOutcome, Outcome
 from swarmproof.report.contents import Contents
 

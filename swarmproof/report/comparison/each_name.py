@@ -12,7 +12,7 @@ from dataclasses import replace
 from statistics import NormalDist, median
 from typing import Final
 
-from swarmproof.judge.checks.performance.limits import NOT_TIMES, percent_of
+from swarmproof.judge.limit_language.limits import NOT_TIMES, percent_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.change import FAILED, KEPT, SHARES, UNKNOWN, Change, NameOutcome, Outcome
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, shown_figure, whole_figure

@@ -3,7 +3,7 @@
 import itertools
 from collections.abc import Sequence
 
-from swarmproof.judge.checks.performance.limits import Stretch, percent_of
+from swarmproof.judge.limit_language.limits import Stretch, percent_of
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.change import SHARES, Change

@@ -19,7 +19,9 @@ from typing import Final
 from swarmproof.core.exit_codes import EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.evidence import WHY_MISSING, missing_values
-from swarmproof.judge.checks.performance.limit_names import (
+from swarmproof.judge.checks.performance.measuring import metric_figure
+from swarmproof.judge.kinds import FAILED_REQUESTS
+from swarmproof.judge.limit_language.limit_names import (
     REQUEST_PREFIX,
     find_metric,
     find_operation,
@@ -32,10 +34,8 @@ from swarmproof.judge.checks.performance.limit_names import (
     why_merged,
     why_unusable,
 )
-from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, percent_of
-from swarmproof.judge.checks.performance.measuring import metric_figure
-from swarmproof.judge.checks.performance.selectors import Kind, each_name
-from swarmproof.judge.kinds import FAILED_REQUESTS
+from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, percent_of
+from swarmproof.judge.limit_language.selectors import Kind, each_name
 from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.measurements.latency import LatencyStore

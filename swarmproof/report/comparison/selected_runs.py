@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from swarmproof.judge.checks.performance.limit_names import find_request
-from swarmproof.judge.checks.performance.limits import Limit
-from swarmproof.judge.checks.performance.selectors import Kind, Selection, expanded, selection_of, selector_of
+from swarmproof.judge.limit_language.limit_names import find_request
+from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.selectors import Kind, Selection, expanded, selection_of, selector_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.refused_calls import RefusedCalls
 from swarmproof.report.comparison.change import Change, GateError

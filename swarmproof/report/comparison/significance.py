@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.judge.checks.performance.limits import Stretch, percent_of
+from swarmproof.judge.limit_language.limits import Stretch, percent_of
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.report.comparison.change import SHARES, Change

@@ -4,9 +4,9 @@ import math
 from typing import Final
 
 from swarmproof.judge.checks.load.lag import long_stalls
-from swarmproof.judge.checks.performance.limit_names import find_metric
-from swarmproof.judge.checks.performance.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.judge.checks.performance.stalled_limits import Delays, best_figure
+from swarmproof.judge.limit_language.limit_names import find_metric
+from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, Limit
 from swarmproof.records.measurements.latency import LatencyStore
 
 #: `lateness_in` is an estimate, and a busy machine also slows the system calls within a service time. So a remainder

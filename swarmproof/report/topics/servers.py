@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from swarmproof.judge.checks.performance.limit_names import find_request
-from swarmproof.judge.checks.performance.limits import RECOVERY, Limit, stored_limits
-from swarmproof.judge.checks.performance.selectors import Kind, selection_of
 from swarmproof.judge.finding import Finding
+from swarmproof.judge.limit_language.limit_names import find_request
+from swarmproof.judge.limit_language.limits import RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.selectors import Kind, selection_of
 from swarmproof.judge.questions import LIMITS
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.reach import Server

@@ -11,10 +11,10 @@ from swarmproof.judge.answers import Decision, Finding, Value
 from swarmproof.judge.checks.generator import remedy_for_lag
 from swarmproof.judge.checks.load.sizing import size_load
 from swarmproof.judge.checks.observations import failures_of
-from swarmproof.judge.checks.performance.limits import BEFORE, DURING, RECOVERY, Limit, stored_limits
-from swarmproof.judge.checks.performance.selectors import covered_requests
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
+from swarmproof.judge.limit_language.limits import BEFORE, DURING, RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.selectors import covered_requests
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
 from swarmproof.records.loads.resolution import ends_before

@@ -10,7 +10,6 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.hops.figures import Period
 from swarmproof.hops.record import Hop, HopFigures
 from swarmproof.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
-from swarmproof.judge.checks.performance.limits import RECOVERY, Limit, stored_limits
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.kinds import (
@@ -22,6 +21,7 @@ from swarmproof.judge.kinds import (
     OPEN_SLOWDOWN,
     UNSERVED_USERS,
 )
+from swarmproof.judge.limit_language.limits import RECOVERY, Limit, stored_limits
 from swarmproof.judge.questions import FAILING
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
 from swarmproof.records.internal_errors import line_of

@@ -6,8 +6,8 @@ from typing import Any, NamedTuple, TypeVar
 from pydantic import ValidationError
 
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
-from swarmproof.judge.checks.performance.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.claims import known_claims
+from swarmproof.judge.limit_language.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import read_options
 from swarmproof.records.periods import parse_duration_s, parse_load_rate

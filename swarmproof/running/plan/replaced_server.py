@@ -3,7 +3,7 @@
 import tomllib
 from contextlib import suppress
 
-from swarmproof.judge.checks.performance.limits import as_written, limit_table
+from swarmproof.judge.limit_language.limits import as_written, limit_table
 from swarmproof.running.plan.errors import PlacedError
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.plan.toml import dump_toml

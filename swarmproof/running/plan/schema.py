@@ -24,8 +24,8 @@ from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
-from swarmproof.judge.checks.performance.limits import MEMORY, Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
+from swarmproof.judge.limit_language.limits import MEMORY, Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknown_subjects
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.run_info import EvidenceBounds

@@ -12,9 +12,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.logs import are_logs_private
-from swarmproof.judge.checks.performance.limit_names import why_unmatched
-from swarmproof.judge.checks.performance.limits import MEMORY, Limit
-from swarmproof.judge.checks.performance.selectors import selector_of
+from swarmproof.judge.limit_language.limit_names import why_unmatched
+from swarmproof.judge.limit_language.limits import MEMORY, Limit
+from swarmproof.judge.limit_language.selectors import selector_of
 from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.records.examples.steps import Began, Step
 from swarmproof.records.measurements.latency import LatencyStore

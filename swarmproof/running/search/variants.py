@@ -13,8 +13,8 @@ from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultSpec
-from swarmproof.judge.checks.performance.limits import as_written, limit_table
 from swarmproof.judge.kinds import UNFINISHED_TOLERANCE
+from swarmproof.judge.limit_language.limits import as_written, limit_table
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S, recovery_deadline
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S
 from swarmproof.load.fleet.startup.launch import Launch

@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.limits import parse, split_limits
 from swarmproof.judge.checks.performance.selectable import Selectable
 from swarmproof.judge.history import read_history
+from swarmproof.judge.limit_language.limits import parse, split_limits
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import GrowingHistogram
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore

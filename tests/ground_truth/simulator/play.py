@@ -4,7 +4,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.limits import limit_table, split_limit
+from swarmproof.judge.limit_language.limits import limit_table, split_limit
 from swarmproof.judge.outages.ending import MIN_CLOSING_S, awaited
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.outages.subjects import Requests

@@ -10,7 +10,7 @@ from swarmproof.judge.checks import generator
 from swarmproof.judge.checks.availability.outages import recovery_of
 from swarmproof.judge.checks.load.lag import was_bottleneck
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.limits import limit_table, split_limit
+from swarmproof.judge.limit_language.limits import limit_table, split_limit
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.core.redaction import redact_data
 from swarmproof.judge import judge
-from swarmproof.judge.checks.performance.limits import limit_table, split_limits
+from swarmproof.judge.limit_language.limits import limit_table, split_limits
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Check
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, LatencyRecorder
 from tests.judge.synthetic import S, write_run

@@ -10,9 +10,9 @@ import pytest
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.evidence import why_undecided
-from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, read_limit, split_limit
 from swarmproof.judge.checks.performance.measuring import Samples, measure, why_inapplicable
 from swarmproof.judge.history import read_history
+from swarmproof.judge.limit_language.limits import Limit, ThresholdError, read_limit, split_limit
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.during import Period
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore

@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import ThresholdError, split_limit, stored_limits
+from swarmproof.judge.limit_language.limits import ThresholdError, split_limit, stored_limits
 
 
 @pytest.mark.parametrize("text", ["fail_ratio without faults<=0", "unknown_ratio  without faults over 5s < 1%"])

@@ -2,8 +2,8 @@
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.limits import split_limits
 from swarmproof.judge.history import History
+from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 
 START_S, LENGTH_S = 1000, 20

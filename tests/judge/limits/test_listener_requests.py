@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import parse
+from swarmproof.judge.limit_language.limits import parse
 from swarmproof.load.fleet.load_control.abort_thresholds import Watch
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore

@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit, split_limit
 from swarmproof.judge.checks.performance.measuring import measure
+from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import COMPLETE, METRIC, MetricRecorder
 

@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit
 from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery
+from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.judge.outages.recovery import Imprecision
 from swarmproof.judge.public_check import as_check

@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit
+from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.capacity.loads import Stage

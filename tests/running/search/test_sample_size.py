@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit, split_limit
+from swarmproof.judge.limit_language.limits import read_limit, split_limit
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.running.search.capacity.finder import MAX_STRETCH_S, Finder, longer_hold_s
 from swarmproof.running.search.capacity.goal import Goal

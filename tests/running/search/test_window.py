@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from swarmproof.judge.checks.performance.limits import read_limit
+from swarmproof.judge.limit_language.limits import read_limit
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyRecorder, LatencyStore
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.capacity.window import BACKLOG, SHORTFALL, Window

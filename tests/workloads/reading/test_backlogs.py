@@ -11,9 +11,9 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import backlogs
 from swarmproof.judge.checks.availability.outages import Recovery
 from swarmproof.judge.checks.performance import recovery_limit
-from swarmproof.judge.checks.performance.limits import stored_limits
 from swarmproof.judge.data.backlogs import Backlog, Course, FollowerDelay
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
+from swarmproof.judge.limit_language.limits import stored_limits
 from swarmproof.records.histories.event_tail import EventTail
 from swarmproof.records.histories.events import RecordedEvent, read_events
 from swarmproof.records.histories.ledgers import LATE_ENTRIES, Delay, LateRead

@@ -9,8 +9,8 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, stored_limits
 from swarmproof.judge.kinds import DROPPED_IN_OUTAGE, GENERATOR_TROUBLE
+from swarmproof.judge.limit_language.limits import MEMORY, RECOVERY, Limit, stored_limits
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, only_slows
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
 from swarmproof.records.run.observations import Observation

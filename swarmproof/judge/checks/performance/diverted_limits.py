@@ -16,8 +16,8 @@ import numpy as np
 
 from swarmproof.core.message import TRY, Message
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.performance.limits import DURING, RATIOS
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.limit_language.limits import DURING, RATIOS
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import (

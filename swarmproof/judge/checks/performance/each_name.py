@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limit_names import bare_name
-from swarmproof.judge.checks.performance.limits import RATIOS, Limit, Result
-from swarmproof.judge.checks.performance.selectors import expanded
+from swarmproof.judge.limit_language.limit_names import bare_name
+from swarmproof.judge.limit_language.limits import RATIOS, Limit, Result
+from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import ADVICE, is_folded

@@ -11,17 +11,17 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limit_names import (
+from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.checks.performance.open_waits import why_open_waits_may_miss
+from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss, why_refused_calls_may_miss
+from swarmproof.judge.limit_language.limit_names import (
     find_metric,
     find_request,
     is_only_of_listeners,
     why_hangs_may_fail,
 )
-from swarmproof.judge.checks.performance.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
-from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.open_waits import why_open_waits_may_miss
-from swarmproof.judge.checks.performance.selectors import selection_of
-from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss, why_refused_calls_may_miss
+from swarmproof.judge.limit_language.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
+from swarmproof.judge.limit_language.selectors import selection_of
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence

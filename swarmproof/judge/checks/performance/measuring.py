@@ -5,15 +5,15 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limit_names import (
+from swarmproof.judge.limit_language.limit_names import (
     find_metric,
     find_request,
     request_names,
     why_ambiguous,
     why_unusable,
 )
-from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
-from swarmproof.judge.checks.performance.selectors import Selection, expanded, is_each, selection_of, selector_of
+from swarmproof.judge.limit_language.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
+from swarmproof.judge.limit_language.selectors import Selection, expanded, is_each, selection_of, selector_of
 from swarmproof.records.durations import UNITS_S
 from swarmproof.records.measurements import during
 from swarmproof.records.measurements.evidence import UNREPORTED

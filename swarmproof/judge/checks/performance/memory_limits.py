@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limits import Limit, Result
+from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader
 from swarmproof.records.run.run_info import MemberInfo
 

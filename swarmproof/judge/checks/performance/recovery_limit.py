@@ -10,7 +10,7 @@ from swarmproof.judge.checks.availability.unserved_users import never_served
 from swarmproof.judge.checks.load.account import classes_of
 from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.checks.performance.evidence import UNIT_HINTS, why_beyond_the_run
-from swarmproof.judge.checks.performance.limits import Limit, Result, misfit
+from swarmproof.judge.limit_language.limits import Limit, Result, misfit
 from swarmproof.judge.observations.accounting import Accounting
 
 

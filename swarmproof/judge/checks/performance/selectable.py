@@ -4,8 +4,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from swarmproof.judge.checks.performance.limits import MEMORY, Limit
-from swarmproof.judge.checks.performance.selectors import Kind, Selector, names_task, parse_selector
+from swarmproof.judge.limit_language.limits import MEMORY, Limit
+from swarmproof.judge.limit_language.selectors import Kind, Selector, names_task, parse_selector
 
 
 @dataclass(frozen=True)

@@ -2,7 +2,7 @@
 
 A limit that is missed does not make a run invalid: the server told no lie, it was only too slow. A limit about
 something that was not measured counts as missed, so that a typing mistake cannot pass for success. How limits are
-written stands in `swarmproof.judge.checks.performance.limits`.
+written stands in `swarmproof.judge.limit_language.limits`.
 
 A locustfile may have limits of its own: Locust's way to tell is `environment.process_exit_code`.
 """
@@ -18,13 +18,10 @@ from swarmproof.core.message import LOWER_LOAD, SERVER_LOG, Message, see_failure
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checks.load.lag import was_bottleneck
-from swarmproof.judge.checks.performance import limit_names as names
-from swarmproof.judge.checks.performance import limits, selectors
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.each_name import result_of_each
 from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_unproven, why_weak
-from swarmproof.judge.checks.performance.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
@@ -32,6 +29,9 @@ from swarmproof.judge.checks.performance.unrecorded_calls import why_no_reply_wa
 from swarmproof.judge.checks.performance.without_faults import limits_by_class, result_without_faults
 from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
+from swarmproof.judge.limit_language import limit_names as names
+from swarmproof.judge.limit_language import limits, selectors
+from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, lasting, plural
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds

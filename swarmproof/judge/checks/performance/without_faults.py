@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.limits import Limit, Result
-from swarmproof.judge.checks.performance.selectors import Kind, Selector
 from swarmproof.judge.kinds import OVERLOAD
+from swarmproof.judge.limit_language.limits import Limit, Result
+from swarmproof.judge.limit_language.selectors import Kind, Selector
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN
 from swarmproof.records.measurements.load_account import ClassAccount
 

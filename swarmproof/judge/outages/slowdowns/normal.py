@@ -9,8 +9,8 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.limits import AFTER, Limit, stored_limits
-from swarmproof.judge.checks.performance.selectors import covered_requests, is_of_task
+from swarmproof.judge.limit_language.limits import AFTER, Limit, stored_limits
+from swarmproof.judge.limit_language.selectors import covered_requests, is_of_task
 from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, Counts, chance_of
 from swarmproof.judge.outages.request_timeline import BASELINE_S
 from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
@@ -138,7 +138,7 @@ class ResponseTimes:
         limits = [
             limit
             for limit in stored_limits(self._requests.info.all_thresholds)
-            if isinstance(limit, Limit) and limit.bounds_waits and limit.phase in (None, AFTER)
+            if isinstance(limit, Limit) and limit.accepts_times and limit.phase in (None, AFTER)
             if not is_of_task(self._latency, limit)
             if not covered_requests(self._latency, [limit.operation]).isdisjoint([None, *self.names])
         ]
@@ -146,14 +146,10 @@ class ResponseTimes:
             return 0.0
         seconds = sorted({at_s for name in self.names for at_s in self._latency.seconds(name)})
         final = self.ended_in(seconds[-BASELINE_S:][0], None)
-        return min(limit.value for limit in limits) if all(_holds(limit, final) for limit in limits) else 0.0
+        all_hold = all(limit.holds(limit.statistic.of_times(final) if final.total else 0.0) for limit in limits)
+        return min(limit.value for limit in limits) if all_hold else 0.0
 
 
 def _counted(times: Histogram, bound_s: float) -> Counts:
     slow = times.above(bound_s * US_PER_S).total
     return Counts(times.total - slow, slow)
-
-
-def _holds(limit: Limit, times: Histogram) -> bool:
-    mean_us = times.sum_us / max(times.total, 1)
-    return limit.holds((mean_us if limit.metric == "mean" else times.percentile_us(limit.percent or 100)) / US_PER_S)

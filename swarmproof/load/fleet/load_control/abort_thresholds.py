@@ -6,11 +6,11 @@ from typing import Any, Final
 
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
-from swarmproof.judge.checks.performance.limit_names import find_request, is_only_of_listeners
-from swarmproof.judge.checks.performance.limits import TOTALS, Limit
 from swarmproof.judge.checks.performance.measuring import Samples, measure
-from swarmproof.judge.checks.performance.selectors import expanded, selection_of, store_for
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
+from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
+from swarmproof.judge.limit_language.limits import TOTALS, Limit
+from swarmproof.judge.limit_language.selectors import expanded, selection_of, store_for
 from swarmproof.load.fleet.conclusion.thresholds import valid_limits
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.latency import LatencyStore

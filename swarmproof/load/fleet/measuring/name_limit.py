@@ -9,8 +9,8 @@ from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 from locust.stats import StatsError
 
-from swarmproof.judge.checks.performance.limit_names import bare_name
-from swarmproof.judge.checks.performance.selectors import Kind, parse_selector
+from swarmproof.judge.limit_language.limit_names import bare_name
+from swarmproof.judge.limit_language.selectors import Kind, parse_selector
 from swarmproof.load.fleet.conclusion.thresholds import valid_limits
 from swarmproof.load.fleet.measuring.renamed_errors import renamed_error
 from swarmproof.load.fleet.processes.attached import COMMANDER

@@ -10,14 +10,14 @@ from swarmproof.core.portable import system
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
-from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners
-from swarmproof.judge.checks.performance.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
-from swarmproof.judge.checks.performance.selectors import expanded
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.checks.reply_gaps import describe_replies
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
+from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
+from swarmproof.judge.limit_language.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
+from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
 from swarmproof.load.fleet.monitoring.live_run import Live
 from swarmproof.records.measurements.latency import OK

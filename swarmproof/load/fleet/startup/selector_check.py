@@ -9,9 +9,9 @@ from typing import Any
 
 from locust.env import Environment
 
-from swarmproof.judge.checks.performance.limits import Limit, ThresholdError, split_limits, stored_limits
 from swarmproof.judge.checks.performance.selectable import Selectable
-from swarmproof.judge.checks.performance.selectors import Kind, parse_selector
+from swarmproof.judge.limit_language.limits import Limit, ThresholdError, split_limits, stored_limits
+from swarmproof.judge.limit_language.selectors import Kind, parse_selector
 from swarmproof.load.fleet.load_control.profiles import profile_of
 from swarmproof.load.fleet.startup.used_files import user_modules
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from swarmproof.core.redaction import redact
-from swarmproof.judge.checks.performance.limits import Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.records.measurements.offered import REQUESTS, TASKS
 from swarmproof.report.numbers import duration
 from swarmproof.report.pages.page import element, svg

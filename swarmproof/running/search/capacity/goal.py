@@ -7,9 +7,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
-from swarmproof.judge.checks.performance.limit_names import METRIC_PREFIX, why_merged
-from swarmproof.judge.checks.performance.limits import MEMORY, NOT_TIMES, TOTALS, Limit, limit_table, read_limit
-from swarmproof.judge.checks.performance.selectors import Kind, parse_selector
+from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX, why_merged
+from swarmproof.judge.limit_language.limits import MEMORY, NOT_TIMES, TOTALS, Limit, limit_table, read_limit
+from swarmproof.judge.limit_language.selectors import Kind, parse_selector
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.loads.demand import constant_rate

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from importlib import resources
 from typing import Any, Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limits import as_written, limit_table
 from swarmproof.judge.kinds import OVERLOAD
+from swarmproof.judge.limit_language.limits import as_written, limit_table
 from swarmproof.load.fleet.startup.plan_options import key_of
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, some

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
-from swarmproof.judge.checks.performance.selectors import Kind
+from swarmproof.judge.limit_language.selectors import Kind
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, duration
 from swarmproof.report.topics.waiting import waiting_text

@@ -9,10 +9,10 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limit_names import is_only_of_listeners
-from swarmproof.judge.checks.performance.limits import RATIOS, Limit
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.selectors import expanded
+from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
+from swarmproof.judge.limit_language.limits import RATIOS, Limit
+from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.report.comparison.each_name import MOST_UNCOMPARED
 from swarmproof.report.comparison.variation import LEAST_BEYOND, least_samples
 from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal

@@ -11,10 +11,10 @@ from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, was_bottleneck
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.evidence import why_unproven
-from swarmproof.judge.checks.performance.limits import Limit
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
-from swarmproof.judge.checks.performance.selectors import expanded
 from swarmproof.judge.checks.performance.stalled_limits import Delays, is_excused
+from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine

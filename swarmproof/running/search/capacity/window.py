@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.limit_names import find_request, is_only_of_listeners
-from swarmproof.judge.checks.performance.limits import RATIOS, Limit
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
-from swarmproof.judge.checks.performance.selectors import Kind, expanded, selector_of, store_for
+from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
+from swarmproof.judge.limit_language.limits import RATIOS, Limit
+from swarmproof.judge.limit_language.selectors import Kind, expanded, selector_of, store_for
 from swarmproof.records.measurements.evidence import TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from locust.stats import StatsError
 
-from swarmproof.judge.checks.performance.limits import split_limits
+from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.load.fleet.monitoring.live_charts import MAX_POINTS
 from swarmproof.load.fleet.monitoring.live_run import NO_SUPERVISOR, Live, Status
 from swarmproof.load.fleet.monitoring.live_verdict import JUDGING, standing

@@ -23,7 +23,8 @@ from typing import Final, NamedTuple
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.performance.limit_names import find_metric, name_note
+from swarmproof.judge.limit_language.limit_names import find_metric, name_note
+from swarmproof.judge.limit_language.statistics import Statistic, statistic_named
 from swarmproof.judge.wording import lasting
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.measurements.latency import LatencyStore
@@ -100,6 +101,11 @@ class Limit:
     is_without_faults: bool = False
 
     @property
+    def statistic(self) -> Statistic:
+        """The row that `metric` names."""
+        return statistic_named(self.metric)
+
+    @property
     def needs_a_fault(self) -> bool:
         return self.metric == RECOVERY or self.phase is not None
 
@@ -119,6 +125,11 @@ class Limit:
     def bounds_waits(self) -> bool:
         """Whether one more long wait could bring it nearer to being missed."""
         return self.is_upper and self.is_of_distribution and self.metric != "min"
+
+    @property
+    def accepts_times(self) -> bool:
+        """Whether it `bounds_waits`, and its value is a time that a request may take. That of a spread is none."""
+        return self.bounds_waits and self.statistic.is_ordered
 
     @property
     def awaits_total(self) -> bool:

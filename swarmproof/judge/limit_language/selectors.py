@@ -16,8 +16,8 @@ from enum import StrEnum
 from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance import limit_names as names
-from swarmproof.judge.checks.performance.limits import MEMORY, RATIOS, Limit
+from swarmproof.judge.limit_language import limit_names as names
+from swarmproof.judge.limit_language.limits import MEMORY, RATIOS, Limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.sender_pages import Source
