@@ -11,6 +11,7 @@ A system
 
 A fault
     Fault            `inject`, `evidence` and `heal`, which all get the Injection; its nodes are Members
+    FaultWording     how results refer to it
     NoEffect         raised when the fault cannot be injected
     Option           a key of its [[fault]] table
     Recipe, Hold     how `explore` tries it, and for how long
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from swarmproof.judge.foreign.events import Event
     from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
     from swarmproof.records.histories.operations import HistoryError
+    from swarmproof.records.run.fault_traits import FaultWording
     from swarmproof.records.workloads import WorkloadSpec
     from swarmproof.targets.base import Member
     from swarmproof.targets.runtime.errors import TargetError
@@ -68,6 +70,7 @@ __all__ = [
     "Checker",
     "Event",
     "Fault",
+    "FaultWording",
     "FinalReads",
     "HistoryError",
     "Hold",
@@ -106,6 +109,7 @@ NAMES_BY_MODULE = {
     "judge.data.loss_counts": "FinalReads Losses last_acknowledged",
     "judge.verdict": "INVALID UNKNOWN VALID Check",
     "records.histories.operations": "HistoryError",
+    "records.run.fault_traits": "FaultWording",
     "records.workloads": "WorkloadSpec",
     "core.registry": "PluginError",
     "targets.runtime.errors": "TargetError",

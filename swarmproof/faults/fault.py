@@ -8,7 +8,7 @@ import random
 import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 from swarmproof.faults.options import Option
@@ -16,6 +16,7 @@ from swarmproof.faults.recipes import Recipe
 from swarmproof.faults.selection import Choice, split_target
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.records.run.deploys import Deploy
+from swarmproof.records.run.fault_traits import FaultTraits, FaultWording
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterMember
@@ -171,6 +172,16 @@ class Fault:
     is_deadly = False
     #: Whether it is meant to delay requests, so that slow replies under it are no outage.
     only_slows = False
+    #: Whether its victims end at once and without warning, so that requests are cut off only when it begins.
+    is_crash = False
+    #: Whether the crash also discards the data that its victims had not synced.
+    cuts_power = False
+    #: Whether it asks its victims to exit, and so ends them once and in an orderly way.
+    is_shutdown = False
+    #: Whether it acts on connections or packets, and leaves the processes alone.
+    acts_on_network = False
+    #: How results refer to it. None gives general words, or those of `fault_traits.BUILT_IN`.
+    wording: FaultWording | None = None
     #: Whether its duration counts from the injection, not from when its effect was seen.
     heals_from_injection = False
     #: Whether the processes keep running for a while after the signal. The outage then counts from the signal.
@@ -189,9 +200,20 @@ class Fault:
     is_deployment = False
     # Whether somebody else has caused it, so that the engine must not wait for a good moment.
     has_happened = False
+    # Whether it raises the load, and does nothing to a target.
+    is_spike = False
+    # Whether it runs a command of the user's, which may do anything to any target.
+    runs_command = False
+    # Whether a deployment stops all instances before it starts one, so that two versions never run side by side.
+    stops_all_first = False
 
     def __init_subclass__(cls) -> None:
         cls.recipes = vars(cls).get("recipes")
+
+    @property
+    def acts_in_turn(self) -> bool:
+        """Whether an outage may begin at any moment while it is active. Each is then timed from its own start."""
+        return not self.has_one_outage
 
     def before_injection(self, injection: Injection) -> None:
         """Do slow preparations, which do not count as part of the fault. Errors: NoEffect, TargetError."""
@@ -287,6 +309,11 @@ class Fault:
 
     def heal(self, victim: Member) -> None:
         """`heal_one`, for kinds that do not need the injection. Errors: TargetError."""
+
+
+def traits_of(fault: Fault) -> FaultTraits:
+    """Return what a kind declares, for its records."""
+    return FaultTraits(**{trait.name: bool(getattr(fault, trait.name)) for trait in fields(FaultTraits)})
 
 
 def disk_of(victim: Member) -> Disk:

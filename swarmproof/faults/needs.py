@@ -11,7 +11,7 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, implied_links
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.faults.selection import LEADER_SELECTORS, Service, resolve, split_target
-from swarmproof.records.run.faults import SPIKE
+from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import Names

@@ -5,6 +5,7 @@ One class cannot serve both: the built-in kinds need many more hooks, and their 
 
 import inspect
 from collections.abc import Iterator, Sequence
+from dataclasses import asdict
 from typing import Any, ClassVar, Final
 
 from swarmproof.core.registry import PluginError, check_items, check_method
@@ -12,6 +13,7 @@ from swarmproof.faults import fault as full
 from swarmproof.faults.fault import Injection
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import Recipe
+from swarmproof.records.run.fault_traits import FaultWording, read_declared
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.node import State
 
@@ -41,6 +43,18 @@ class Fault:
     is_deadly: ClassVar[bool] = False
     #: Whether it is meant to delay requests, so that slow replies under it are no outage.
     only_slows: ClassVar[bool] = False
+    #: False for a fault that hits its nodes in turn. Each outage is then timed from its own start, not the fault's.
+    has_one_outage: ClassVar[bool] = True
+    #: With `is_deadly`: whether its nodes end at once and without warning, as with `kill`.
+    is_crash: ClassVar[bool] = False
+    #: With `is_crash`: whether it also discards the data that its nodes had not synced, as `power` does.
+    cuts_power: ClassVar[bool] = False
+    #: With `is_deadly`: whether it asks its nodes to exit, as `term` does.
+    is_shutdown: ClassVar[bool] = False
+    #: Whether it acts on connections or packets, and leaves the processes alone.
+    acts_on_network: ClassVar[bool] = False
+    #: How results refer to it. None gives general words, such as "the file-limit fault on app".
+    wording: ClassVar[FaultWording | None] = None
 
     def inject(self, injection: Injection) -> None:
         """Start the fault on `injection.nodes`, without waiting for its effect. Raise NoEffect if it cannot."""
@@ -68,6 +82,10 @@ _UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.st
     # Released plugins were free to use these names.
     "heals_before_shutdown",
     "is_deployment",
+    "acts_in_turn",
+    "is_spike",
+    "runs_command",
+    "stops_all_first",
 }
 
 
@@ -138,10 +156,22 @@ def _check_attributes(fault: full.Fault) -> None:
     check_items(fault, "accepts", Option)
     if not isinstance(fault.effect_within_s, int | float):
         raise PluginError("`effect_within_s` must be a number of seconds")
+    if fault.wording is not None:
+        _check_wording(fault.wording)
     if fault.recipes is not None:
         check_items(fault, "recipes", Recipe)
         for recipe in fault.recipes:
             _check_recipe(recipe, {option.name: option for option in fault.accepts})
+
+
+def _check_wording(wording: object) -> None:
+    """A record with wording of the wrong type would be skipped as damaged."""
+    if not isinstance(wording, FaultWording):
+        raise PluginError(f"`wording` must be a FaultWording, not {type(wording).__name__}")
+    try:
+        read_declared(asdict(wording), FaultWording())
+    except TypeError as error:
+        raise PluginError(f"in `wording`, {error}") from None
 
 
 def _check_recipe(recipe: Recipe, options: dict[str, Option[object]]) -> None:

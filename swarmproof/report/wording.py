@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.listing import name_some
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, IN_TURN
+from swarmproof.judge.outages.detection import IN_FLIGHT_S
 from swarmproof.judge.outages.recovery import FaultRecovery, Imprecision, RecoveryTime, length_text, seconds_text
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
@@ -19,39 +19,6 @@ if TYPE_CHECKING:
     from swarmproof.report.contents import Contents
 
 __all__ = ["count", "duration", "times_of"]  # names of release 0.1.0
-
-#: What was done, by kind of fault: {who} is whom it hit, {how} what it was told beside that.
-_HAPPENED = {
-    "kill": "{who} killed",
-    "kill-compacting": "{who} killed while compacting its log",
-    "kill-election": "{who} killed during an election",
-    "rolling-kill": "{who} killed in sequence",
-    "rolling-restart": "rolling restart of {who}",
-    "restart": "restart of {who}",
-    "signal": "{who} signalled",
-    "kill-child": "a child process of {who} killed",
-    "term": "{who} terminated",
-    "power": "power cut on {who}",
-    "pause": "{who} paused",
-    "partition": "{who} partitioned",
-    "partition-out": "outbound traffic of {who} blocked",
-    "partition-in": "inbound traffic of {who} blocked",
-    "reject": "traffic of {who} rejected",
-    "link": "{how} applied to the links of {who}",
-    "disconnect": "clients of {who} disconnected",
-    "slow-fsync": "disk of {who} slowed down",
-    "disk-full": "disk of {who} full",
-    "io-error": "I/O errors injected on {who}",
-    "log-truncate": "log of {who} truncated",
-    "bit-flip": "a bit flipped in the log of {who}",
-    "mode": "{who} switched to {how}",
-    "command": "{how} run against {who}",
-    "spike": "a spike of the load began",
-    "rpc-errors": "RPC errors injected on {who}",
-}
-
-#: Of these the first sentence says all: that the process was gone, or stood still.
-_SAYS_ALL = frozenset({"kill", "kill-compacting", "kill-election", "term", "pause"})
 
 #: If the bounds of a recovery time are further apart, the reason is given.
 _WIDE_S: Final = 1.0
@@ -84,16 +51,16 @@ def what_happened(fault: FaultRecord, at_s: float) -> str:
     leader = fault.target == "leader" or (bool(fault.chosen) and led_by == chosen)
     is_named_by_node = chosen in fault.victims  # the only node of a cluster is not, and leads nobody
     who = f"leader {chosen}" if leader and chosen != "leader" and is_named_by_node else fault.victims or chosen
-    if "from=" in fault.how and fault.kind != "command" and not fault.deploy and fault.target not in (chosen, who):
+    is_between_services = "from=" in fault.how and not (fault.traits.runs_command or fault.deploy)
+    if is_between_services and fault.target not in (chosen, who):
         who = f"{fault.target} ({chosen})"
-    known = _HAPPENED.get(fault.kind)
-    if known is None or not fault.took_effect or ("{how}" in known and not fault.how):
+    known = fault.wording.event
+    if not known or not fault.took_effect or ("{how}" in known and not fault.how):
         return f"{fault.kind} of {who} at {at_s:.1f} s"
     if "{how}" not in known and re.search(r"\b(from|signal|command|env|image|migrate)=", fault.how):
         known += " with {how}"
-    cut_s = fault.times.cut_s
-    if cut_s is not None:
-        known = known.replace("{who}", f"{{who}} partitioned for {cut_s:.2f} s, then", 1)
+    if fault.isolated_first:
+        known = known.replace("{who}", f"{{who}} partitioned for {fault.times.cut_s:.2f} s, then", 1)
     # Not with str.format: names are the user's, and may hold braces.
     text = fault.how.join(part.replace("{who}", who) for part in known.split("{how}"))
     return f"{text} at {at_s:.1f} s"
@@ -116,7 +83,7 @@ def what_came_of_it(fault: FaultRecord, time: RecoveryTime | None = None) -> lis
     first_ack_s = fault.times.first_ack_s
     if first_ack_s is not None:
         parts.append(f"first acknowledged write after {first_ack_s:.2f} s")
-    says_all, away_s = fault.kind in _SAYS_ALL, fault.times.away_s
+    says_all, away_s = fault.wording.implies_evidence, fault.times.away_s
     if says_all and new_leader_s is None and away_s is not None:  # what was seen of the others has it
         parts.insert(0, f"restarted after {away_s:.2f} s{_when_ready(fault)}")
     seen = effect_of(fault)
@@ -130,7 +97,7 @@ def what_came_of_it(fault: FaultRecord, time: RecoveryTime | None = None) -> lis
 
 
 def _when_ready(fault: FaultRecord) -> str:
-    if fault.healed_ns is None or fault.effect_ns is None or fault.error or fault.kind in IN_TURN:
+    if fault.healed_ns is None or fault.effect_ns is None or fault.error or fault.traits.acts_in_turn:
         return ""
     ready_s = (fault.healed_ns - fault.effect_ns) / 1e9
     return f", ready after {ready_s:.2f} s" if ready_s > (fault.times.away_s or 0) else ""
@@ -172,7 +139,7 @@ def _what_clients_saw(fault: FaultRecord, recovery: FaultRecovery) -> list[str]:
     if not recovery.after_s:
         return [] if recovery.after_s is None else ["no outage for the clients"]
     text = f"requests {recovered_words(recovery)} within {seconds_text(recovery.after_s)}"
-    if fault.kind in IN_TURN:  # a duration, not a time since the fault began
+    if fault.traits.acts_in_turn:  # a duration, not a time since the fault began
         text += since_each_start(recovery)
     parts = [f"{text} ({why})" if (why := why_imprecise(recovery)) else text]
     outage_s = fault.times.outage_s

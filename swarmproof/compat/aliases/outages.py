@@ -33,12 +33,15 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.bursts import GAP_NS
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.fault_traits import BUILT_IN
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
 
 # The released constants are imported only to be found here.
 # ruff: noqa: F401
 
+ROLLING = "rolling-kill"
+IN_TURN = tuple(name for name, kind in BUILT_IN.items() if kind.traits.acts_in_turn)
 AROUND_NS = AROUND_S * NS_PER_S
 BASELINE_NS = request_timeline.BASELINE_S * NS_PER_S
 DELAYED_NS = DELAYED_US * 1000

@@ -251,7 +251,8 @@ NAMES: Final[dict[str, Renamed]] = {
         "MAX_PERIODS": "judge.outages.charts",
     },
     "judge.outages.impact": {
-        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS ROLLING"),
+        **_in("judge.outages.detection", "IN_FLIGHT_S MISSING_REQUESTS ON_START_REQUESTS"),
+        **_in("compat.aliases.outages", "IN_TURN ROLLING"),
         "RECOVERY_BOUND_S": "judge.outages.deadline",
         "impacts_of": "compat.aliases.outages",
         "LUCK": "judge.outages.periods",

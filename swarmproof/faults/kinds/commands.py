@@ -101,6 +101,7 @@ _shell = partial(Option, read=read_command, types=(str,))
 class UserCommand(Fault):
     name = COMMAND
     summary = "runs a shell command, for example against an existing cluster; requires a plan file"
+    runs_command = True
     selectors: ClassVar[Sequence[str]] = ()
     accepts = (
         _shell("command", example="'ssh n1 systemctl stop db'", help="The shell command to run.", required=True),

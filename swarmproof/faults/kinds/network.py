@@ -33,6 +33,7 @@ RARE_WITHIN_S = 10.0
 class _NetworkFault(Fault):
     """Shared: with `from`, it acts on the client links of that service."""
 
+    acts_on_network = True
     accepts = (FROM,)
 
     def takes_a_service(self, options: Mapping[str, str]) -> bool:

@@ -61,6 +61,7 @@ NAMES: Final = Option(
 class Power(EndsTheProcess):
     name = POWER
     summary = "power failure: kills the processes and discards their unsynced writes"
+    is_crash = cuts_power = True
     recipes = (
         Recipe("{main}", rank=60),
         Recipe("{several}", optional=ALL_DOWN, rank=520),

@@ -97,6 +97,7 @@ class Kill(EndsTheProcess):
         Recipe("{majority}", optional=MAJORITY_DOWN, rank=530),
     )
     accepts = (CUT_LINKS,)
+    is_crash = True
 
     def links_for(self, options: Mapping[str, str]) -> str | None:
         return PEER_LINKS if "cut_links" in options else None
@@ -127,6 +128,7 @@ class Term(EndsTheProcess):
     accepts = (SIGNAL, MAIN_ONLY, EXIT_WITHIN)
     effect_within_s = 10.0  # a graceful end is allowed to take its time
     is_gradual = True
+    is_shutdown = True
 
     def inject(self, injection: Injection) -> None:
         if not injection.options:

@@ -108,7 +108,8 @@ class SendSignal(_ToMainProcess):
     summary = "a signal to the main process only, such as HUP for a reload; if the process exits, healing restarts it"
     accepts = (replace(SIGNAL, required=True, example="HUP"), EXIT_WITHIN)
     is_deadly = False
-    has_one_outage = False
+    has_one_outage = False  # it may cause none
+    acts_in_turn = False
 
     def inject(self, injection: Injection) -> None:
         for member in injection.members:
@@ -320,6 +321,7 @@ class RollingRestart(_ToMainProcess):
 class Restart(RollingRestart):
     name = "restart"
     summary = "SIGTERM to the main process of all instances at once, which are started again when all have exited"
+    stops_all_first = True
     accepts = (SIGNAL, EXIT_WITHIN, *DEPLOY_OPTIONS)
 
     def _turns(self, members: Sequence[Member]) -> list[Sequence[Member]]:

@@ -7,7 +7,8 @@ from typing import ClassVar, Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.faults.fault import Fault, Injection, NoEffect
 from swarmproof.faults.options import Option
-from swarmproof.records.run.faults import DELIVERED, SPIKE, SPIKE_TARGET
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import DELIVERED, SPIKE_TARGET
 from swarmproof.records.run.read_protocol import load_ended_file
 from swarmproof.records.run.spike_protocol import MAX_DURATION_S, MAX_FACTOR, MIN_DURATION_S, SpikeFiles, SpikeRequest
 from swarmproof.records.run_directory import RunDirectory
@@ -42,6 +43,8 @@ def why_invalid_spike(target: str, duration_s: float | None) -> str:
 class Spike(Fault):
     name = SPIKE
     summary = f"multiplies the users and rates for a time, against any host; its target is `{SPIKE_TARGET}`"
+    is_spike = True
+    acts_in_turn = True  # it may overload the server at any moment
     selectors: ClassVar[Sequence[str]] = ()
     accepts = (FACTOR,)
     hits_members = False

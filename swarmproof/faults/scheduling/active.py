@@ -12,14 +12,14 @@ from contextlib import suppress
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.faults.fault import EndedEarly, Fault, Injection, NoEffect, Unreached
+from swarmproof.faults.fault import EndedEarly, Fault, Injection, NoEffect, Unreached, traits_of
 from swarmproof.faults.kinds.commands import DIES_WITHIN_S
 from swarmproof.faults.kinds.sequences import BACK_WITHIN_S, LOOK_AGAIN_S, wait_until_back
 from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.scheduling.probe import Probe
 from swarmproof.faults.scheduling.triggers import await_commits, hides_commits
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import ClusterWatch
@@ -50,6 +50,7 @@ class ActiveFault:
     ) -> None:
         self.record = record
         record.is_deadly, record.only_slows = fault.is_deadly, fault.only_slows
+        record.declared_traits, record.declared_wording = traits_of(fault), fault.wording
         settings = (word for toxic in injection.toxics for word in toxic.split())  # as in the plan: up:latency=5ms
         record.toxic_names = [setting.partition("=")[0].rpartition(":")[2] for setting in settings]
         self.choice = injection.choice
@@ -132,7 +133,7 @@ class ActiveFault:
         if member in self._injection.may_exit:
             self._injection.exited.add(member)
             return True
-        if self.fault.hits_members or self.record.kind == SPIKE or self._healed.is_set():
+        if self.fault.hits_members or self.fault.is_spike or self._healed.is_set():
             return False
         names = {one.name for target in self._injection.targets for one in target.members}
         homes = {target.name for target in self._injection.targets if member in target.members}
@@ -365,7 +366,7 @@ class ActiveFault:
 
     def _describe(self) -> str:
         record = self.record
-        if not self.fault.hits_members and record.kind != SPIKE:
+        if not self.fault.hits_members and not self.fault.is_spike:
             return f"{record.how} against {record.chosen}"
         if self._is_between_services:
             return f"{record.kind} {record.target} from {self._injection.options[FROM.name]}"

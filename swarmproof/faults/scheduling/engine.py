@@ -34,7 +34,8 @@ from swarmproof.faults.selection import (
 )
 from swarmproof.faults.variants import implementation, use_of
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.base import Target
 from swarmproof.targets.network.links import Network

@@ -19,7 +19,8 @@ from swarmproof.faults.kinds.spike import why_invalid_spike
 from swarmproof.faults.options import Option
 from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
 from swarmproof.records.periods import parse_duration_s, parse_period_s, show_s
-from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import SPIKE_TARGET
 from swarmproof.targets.network.packet_toxics import LINK_TOXICS, read_toxics
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
 from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS, split_http

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.registry import Registry
 from swarmproof.records.measurements.roles import is_connection_attempt  # noqa: F401  (it was released here)
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo, TargetInfo
 from swarmproof.records.run.traffic import is_loopback_host
 
@@ -92,7 +92,8 @@ class Clients:
         if not self._targets:  # nobody says what there was: the history, if there is one, is what faults are about
             return Affected(self._of(WITH_HISTORY) or self._names, True)
         hit = self._hit_by(fault)
-        if fault.kind in (COMMAND, SPIKE) and not hit:  # it may have done anything to anybody
+        may_hit_anything = fault.traits.runs_command or fault.traits.is_spike
+        if may_hit_anything and not hit:
             return Affected(self._names, self._names == self._of(WITH_HISTORY))
         hit = [target for target in hit if target.name not in self._unused]
         found = {name for target in hit for name in self._operations_of(target)}

@@ -27,7 +27,7 @@ from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE, failing_after_fault, is_hang
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd
 
 #: Trouble that begins only after the deadline must last this long, and to the end, to count as a relapse.
@@ -38,13 +38,6 @@ MISSING_REQUESTS: Final = 20
 ON_START_REQUESTS: Final = 3
 #: A success this soon after a fault may have been answered before it.
 IN_FLIGHT_S: Final = 0.25
-
-#: The kinds of fault that take several nodes down in turn.
-ROLLING: Final = "rolling-kill"
-#: So is a spike, which may overload the server at any moment.
-IN_TURN: Final = (ROLLING, "rolling-restart", "restart", SPIKE)
-#: The kind of the record that takes the place of a fault for an outage without one.
-UNPLANNED: Final = "outage"
 
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
@@ -203,9 +196,9 @@ class Impact:
     @property
     def injected_s(self) -> float:
         """When the injection was complete, for example when the last node that it killed had exited."""
-        if self.fault.kind in IN_TURN:
+        if self.fault.traits.acts_in_turn:
             return self.healed_s
-        return self.begin_s + (self.fault.figures.get("exit_s") or self.fault.figures.get("cut_s") or 0)
+        return self.begin_s + self.fault.injection_s
 
     @property
     def unrecovered(self) -> list[str]:
@@ -232,7 +225,7 @@ class Impact:
     def bounds_by(self, slow: Slowdown) -> tuple[float, float]:
         """Return those by one. For a rolling fault, that is its length together with the outages that it touches."""
         after_s = slow.after_s or math.inf
-        if self.fault.kind not in IN_TURN:
+        if not self.fault.traits.acts_in_turn:
             return slow.at_least_s, after_s
         troubles = joined([(slow.began_after_s, after_s), *self.downtime])
         return slow.at_least_s - slow.began_by_s, next(end - begin for begin, end in troubles if end >= after_s)
@@ -265,7 +258,7 @@ class Impact:
         """The most time from the fault until every name was normal; 0 if all stayed so, None if it is unknown."""
         if (most_s := self.outage_s) is None:
             return None
-        if self.fault.kind not in IN_TURN:
+        if not self.fault.traits.acts_in_turn:
             ends_s = (outage.end_s for outage in self.outages.values())
             most_s = max(self.begin_s, self.resumed_s, *self.harmed_until_s.values(), *ends_s) - self.begin_s
         most_s = max([most_s, self.slow_bounds_s[1], *(user_s for _, user_s in self.user_bounds_s.values())])
@@ -280,7 +273,7 @@ class Impact:
     def recovery_at_least_s(self) -> float:
         """The time from the fault until a request last failed, or a user last waited."""
         users_s = max(least_s for least_s, _ in (self.slow_bounds_s, *self.user_bounds_s.values()))
-        if self.fault.kind in IN_TURN:
+        if self.fault.traits.acts_in_turn:
             return max(self.outage_at_least_s, users_s)
         return round(max([users_s, *(outage.proven_until_s - self.begin_s for outage in self.outages.values())]), 4)
 
@@ -295,7 +288,8 @@ def only_slows(fault: FaultRecord) -> bool:
     if fault.figures.get("new_leader_s") is not None:
         return False
     toxics = set(fault.toxics)
-    return fault.slows or (fault.kind == "link" and bool(toxics) and toxics <= _SLOWING_TOXICS)
+    is_slow_link = fault.traits.acts_on_network and bool(toxics) and toxics <= _SLOWING_TOXICS
+    return fault.slows or is_slow_link
 
 
 def examine(
@@ -359,7 +353,8 @@ def waits_after_fault(line: Availability, impact: Impact) -> Iterator[Sign]:
             continue
         # A graceful stop can take minutes, and a brief wait in its middle is far from both the signal and the exit.
         is_midway = impact.begin_s + HANGS_S < wait.sent_s and wait.last_s < impact.injected_s - HANGS_S
-        if is_midway and impact.fault.kind not in IN_TURN and wait.ending == Ending.SUCCEEDED and wait.took_s < HANGS_S:
+        is_brief = wait.ending == Ending.SUCCEEDED and wait.took_s < HANGS_S
+        if is_midway and is_brief and not impact.fault.traits.acts_in_turn:
             continue
         is_first = wait.sent_s <= first_until_s
         is_soon = wait.sent_s <= impact.healed_s + HANGS_S and line.successes.after(wait.last_s) < math.inf

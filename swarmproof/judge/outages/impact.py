@@ -28,9 +28,7 @@ from swarmproof.judge.outages.closing import (
 from swarmproof.judge.outages.deadline import deadlines_of
 from swarmproof.judge.outages.detection import (
     IN_FLIGHT_S,
-    IN_TURN,
     RELAPSE_S,
-    UNPLANNED,
     Impact,
     Outage,
     State,
@@ -64,6 +62,7 @@ from swarmproof.records.measurements.evidence import BROKEN_CALLS
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import CANCELLED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
+from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 from swarmproof.records.run.reach import FaultReach
 from swarmproof.records.steps import tracked
@@ -392,9 +391,9 @@ def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: C
     for impact in impacts:
         fault = impact.fault
         # After a restart in the last second, the users had no time to connect again.
-        is_restart = (fault.ends_nodes or fault.kind in IN_TURN) and impact.healed_s < impact.stop - 1
+        is_restart = (fault.ends_nodes or fault.traits.acts_in_turn) and impact.healed_s < impact.stop - 1
         if is_restart and clients.hit_all_behind(fault, latency.evidence.destinations):
-            restarts_s += (impact.begin_s + (0 if fault.kind in IN_TURN else fault.figures.get("away_s") or 0),)
+            restarts_s += (impact.begin_s + (0 if fault.traits.acts_in_turn else fault.figures.get("away_s") or 0),)
         impact.restarts_s = restarts_s
         for name, outage in impact.outages.items():
             if _missed_the_restart(outage, impact) and clients.ended_all_pods(fault, latency.evidence.destinations):
@@ -413,14 +412,14 @@ def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: C
 def _missed_the_restart(outage: Outage, impact: Impact) -> bool:
     """Whether all late requests were sent before the victims were restarted, or their replacements were ready."""
     fault = impact.fault
-    if outage.state is not State.FAILS or outage.stuck_since_s is None or fault.kind in IN_TURN:
+    if outage.state is not State.FAILS or outage.stuck_since_s is None or fault.traits.acts_in_turn:
         return False
     return outage.stuck_since_s < impact.begin_s + (fault.times.away_s or math.inf)
 
 
 def _bounds_recovery(incident: Incident, impact: Impact) -> bool:
     """Whether it is a silence that ended in time, and that `_add_doubt` has made a part of the recovery time."""
-    if incident.symptom != SILENT or not incident.has_ended or impact.fault.kind in IN_TURN:
+    if incident.symptom != SILENT or not incident.has_ended or impact.fault.traits.acts_in_turn:
         return False
     return impact.first <= incident.first_s and incident.end_s <= min(impact.resumed_s, impact.deadline_s)
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from swarmproof.judge.outages.affected import Clients
-from swarmproof.judge.outages.detection import IN_TURN, Impact
+from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery, Imprecision
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 
@@ -28,7 +28,7 @@ def recovery_from(impact: Impact) -> FaultRecovery:
 
 def _upper_bounds(impact: Impact) -> Iterator[tuple[float, Imprecision, str]]:
     """Yield what can decide `Impact.recovery_s`, the most specific first, with the reason why each is only a bound."""
-    is_in_turn = impact.fault.kind in IN_TURN
+    is_in_turn = impact.fault.traits.acts_in_turn
     for name, outage in impact.outages.items():
         imprecision = Imprecision.RARE_REQUESTS if outage.is_exact else Imprecision.WHOLE_SECONDS
         deciding = max(outage.incidents, key=lambda part: part.length_s if is_in_turn else part.end_s, default=None)

@@ -17,7 +17,8 @@ from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.measurements.latency import OK, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET, FaultRecord
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import SPIKE_TARGET, FaultRecord
 from swarmproof.records.run.load_info import LoadInfo
 
 #: A level must last so long to serve as a before or an after.

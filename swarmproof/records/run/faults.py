@@ -1,6 +1,7 @@
 """What was done to the system under test, and what was seen to come of it: ``faults.jsonl``."""
 
 import json
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final, NamedTuple
@@ -8,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.redaction import redact_data
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
+from swarmproof.records.run.fault_traits import BUILT_IN, FaultTraits, FaultWording, kind_named, read_declared
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.appending import append_text
@@ -30,16 +32,16 @@ NOTHING_WRITTEN: Final = "nothing_written"
 # The figures of a lasting `command` fault: between these seconds after its request, none of its processes ran.
 QUIET_FROM_S: Final = "quiet_from_s"
 QUIET_UNTIL_S: Final = "quiet_until_s"
-#: The kind and the target of a period of higher load, whether a fault or the load's schedule has caused it.
-SPIKE: Final = "spike"
+#: The target of a spike.
 SPIKE_TARGET: Final = "load"
 #: The figure of an injected spike: the share of its load that the generator delivered.
 DELIVERED: Final = "delivered"
 #: The kinds that act on connections or packets.
 NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
-#: For stored runs whose records lack these traits.
-DEADLY: Final = frozenset({"kill", "term", "kill-compacting", "rolling-kill", "kill-election", "power"})
-_SLOWING: Final = frozenset({"slow-fsync", "cpu-limit"})
+#: A released name. Ask a record for `ends_nodes` instead.
+DEADLY: Final = frozenset(name for name, kind in BUILT_IN.items() if kind.traits.is_deadly)
+#: The fields that a line has only if they are set.
+_OPTIONAL: Final = ("deploy", "is_scheduled_load", "declared_traits", "declared_wording")
 
 
 class FaultTimes(JsonRecord):
@@ -109,6 +111,17 @@ class FaultRecord:
     is_scheduled_load: bool = False
     #: `RunInfo.node_label` of the chosen nodes. It is not stored, but added by `read_faults`. Read it as `victims`.
     label: str = field(default="", compare=False)
+    #: What the fault's class declares. Read these as `traits` and `wording`, which also answer for older records.
+    declared_traits: FaultTraits | None = None
+    declared_wording: FaultWording | None = None
+
+    @property
+    def traits(self) -> FaultTraits:
+        return self.declared_traits or kind_named(self.kind).traits
+
+    @property
+    def wording(self) -> FaultWording:
+        return self.declared_wording or kind_named(self.kind).wording
 
     @property
     def victims(self) -> str:
@@ -117,15 +130,25 @@ class FaultRecord:
 
     @property
     def ends_nodes(self) -> bool:
-        return self.is_deadly or self.kind in DEADLY
+        return self.is_deadly or self.traits.is_deadly
 
     @property
     def slows(self) -> bool:
-        return self.only_slows or self.kind in _SLOWING
+        return self.only_slows or self.traits.only_slows
 
     @property
     def times(self) -> FaultTimes:
         return FaultTimes.from_json(self.figures)
+
+    @property
+    def isolated_first(self) -> bool:
+        """Whether it cut its victims off before it ended them, as a kill with `cut_links` does."""
+        return bool(self.figures.get("cut_s"))
+
+    @property
+    def injection_s(self) -> float:
+        """The seconds from its request until its victims were gone, if they were isolated first or slow to exit."""
+        return self.figures.get("exit_s") or self.figures.get("cut_s") or 0
 
     @property
     def effect(self) -> str:
@@ -197,11 +220,15 @@ class InjectedStatus(NamedTuple):
         return end_ns >= self.from_ns and (self.to_ns is None or call_ns <= self.to_ns)
 
 
+def faults_of_phases(faults: Iterable[FaultRecord]) -> list[FaultRecord]:
+    """Return the faults that divide a run into phases. Scheduled spikes do so only if it has no other fault."""
+    faults = list(faults)
+    return [fault for fault in faults if not fault.is_scheduled_load] or faults
+
+
 def append_fault(run: RunDirectory, record: FaultRecord) -> None:
     """Add the present state of a fault; the last line of an id holds."""
-    values = {
-        key: value for key, value in asdict(record).items() if key not in ("deploy", "is_scheduled_load") or value
-    }
+    values = {key: value for key, value in asdict(record).items() if key not in _OPTIONAL or value}
     del values["label"]
     append_text(run.file(FAULTS_JSONL), json.dumps(redact_data(values)) + "\n")
 
@@ -232,6 +259,9 @@ def _record_in(line: str) -> FaultRecord | None:
         values = redact_data(json.loads(line))
         record = FaultRecord(**{item.name: values[item.name] for item in fields(FaultRecord) if item.name in values})
         record.deploy = None if record.deploy is None else Deploy.from_json(record.deploy)
+        by_name = kind_named(record.kind)
+        record.declared_traits = read_declared(record.declared_traits, by_name.traits)
+        record.declared_wording = read_declared(record.declared_wording, by_name.wording)
     except (ValueError, TypeError, KeyError, RecursionError):
         return None
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)

@@ -6,7 +6,6 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.run_info import RunInfo
@@ -38,7 +37,7 @@ def leader_kills(faults: Sequence[FaultRecord], leaders: Sequence[Leader], info:
     cluster_of = {member.name: target for target in info.targets for member in target.members}
     for fault in faults:
         leader = node(Leadership.from_json(fault.before).leader)
-        is_one_kill = fault.took_effect and fault.ends_nodes and fault.kind not in IN_TURN
+        is_one_kill = fault.took_effect and fault.ends_nodes and not fault.traits.acts_in_turn
         if not (is_one_kill and leader in fault.members and first_ns <= fault.requested_ns < last_ns):
             continue
         cluster = cluster_of.get(leader)

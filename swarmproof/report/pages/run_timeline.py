@@ -8,7 +8,8 @@ from typing import Any, Final
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.phases import BASELINE, WORDS, Phase
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count

@@ -12,7 +12,6 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import DURING, PHASES, Stretch
 from swarmproof.judge.outages.charts import Chart, outage_bands, time_axis
-from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.loads.demand import arrivals_until
 from swarmproof.records.loads.outcome import Ending
@@ -87,7 +86,7 @@ def _most_unserved(contents: Contents, seconds: range) -> Iterator[tuple[int, in
     changes, recoveries = Counter[int](), set[int]()
     for fault in contents.faults:
         if (users := users_of(contents, fault)) and users.after_s is not None:
-            since_ns = (fault.kind in IN_TURN and fault.healed_ns) or fault.requested_ns
+            since_ns = (fault.traits.acts_in_turn and fault.healed_ns) or fault.requested_ns
             served = min(int(since_ns / NS_PER_S + users.after_s), seconds.stop)
             recoveries.update(range(max(fault.requested_ns // NS_PER_S, seconds.start), served))
             changes[served] += users.affected - users.served_again - users.reconnected

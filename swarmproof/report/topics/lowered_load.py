@@ -12,7 +12,8 @@ from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import BEFORE
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.load_info import LoadInfo
 
 #: A smaller drop is not mentioned, and neither is one within so many standard deviations of a random count.

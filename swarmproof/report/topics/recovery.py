@@ -8,7 +8,6 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.checks.availability.fault_words import fault_title
 from swarmproof.judge.holding import only_holds
 from swarmproof.judge.kinds import FAILED_CLASS, FAILED_NAME
-from swarmproof.judge.outages.detection import IN_TURN
 from swarmproof.judge.outages.recovery import (
     PRECISE_S,
     FaultRecovery,
@@ -18,7 +17,7 @@ from swarmproof.judge.outages.recovery import (
     seconds_text,
 )
 from swarmproof.records.run.deploys import MIGRATION
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -33,14 +32,6 @@ from swarmproof.report.wording import (
 
 #: A user's wait for a reply that never came is mentioned if it outlasted the recovery by this much.
 _LONG_WAIT_S: Final = 1.0
-_DONE: Final = {
-    "kill": "killed",
-    "term": "terminated",
-    "pause": "paused",
-    "partition": "cut off",
-    "power": "powered off",
-    "restart": "restarted",
-}
 #: What the affected users had.
 _TROUBLES: Final[dict[str, str]] = {
     InterruptionKind.FAILURE: "failed requests",
@@ -169,11 +160,11 @@ def _course_of(fault: FaultRecord) -> Iterator[str]:
         since_ns = migration.to_ns
         yield f"the migration took {seconds_text((migration.to_ns - migration.from_ns) / NS_PER_S)}"
     took = seconds_text((fault.healed_ns - since_ns) / NS_PER_S)
-    if fault.kind in IN_TURN:
+    if fault.traits.acts_in_turn:
         yield f"{fault_title(fault)} lasted {took}"
     elif fault.ends_nodes:
         yield f"{fault.victims} {'were' if fault.members[1:] else 'was'} ready again after {took}"
-    elif fault.kind != "command":  # its effect may outlast it
+    elif not fault.traits.runs_command:  # its effect may outlast it
         yield f"the fault lasted {took}"
 
 
@@ -194,12 +185,12 @@ def recovery_time_text(contents: Contents) -> str:
         text, notes = f"the users were connected again within {length}", []
     if not slowest.after_s:
         text = "no fault caused an outage" if time.is_unplanned else "the clients saw no outage"
-    elif all(fault.kind in IN_TURN for fault in faults):
+    elif all(fault.traits.acts_in_turn for fault in faults):
         text += since_each_start(slowest)
     elif faults[1:]:
         text += f" of each of the {len(faults)} faults"
     else:
-        is_instant = faults[0].ends_nodes and not faults[0].times.cut_s
+        is_instant = faults[0].ends_nodes and not faults[0].isolated_first
         text += f" of {'' if is_instant else 'the start of '}{fault_title(faults[0])}"
         if time.first_after_s:
             notes.append(f"a first outage ended after {seconds_text(time.first_after_s)}, but another followed")
@@ -229,7 +220,7 @@ def elections_text(contents: Contents) -> str:
     kills = [
         fault
         for fault in injected(contents)
-        if fault.kind == "kill" and node(fault.before.get("leader")) in fault.members
+        if fault.traits.is_kill and node(fault.before.get("leader")) in fault.members
     ]
     # A victim that leads again after its restart is no new leader.
     replaced = (fault for fault in kills if fault.after.get("leader") != fault.before["leader"])
@@ -252,9 +243,9 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         return ""
     first, kinds = faults[0], list(dict.fromkeys(fault.kind for fault in faults))
     victims = {name for fault in faults for name in fault.members or [fault.target]}
-    if len(kinds) == len(victims) == 1 and first.kind in _DONE and not first.deploy:
-        story = f"{first.victims} was {_DONE[first.kind]} {_times(len(faults))}"
-    elif kinds == [SPIKE]:
+    if len(kinds) == len(victims) == 1 and first.wording.participle and not first.deploy:
+        story = f"{first.victims} was {first.wording.participle} {_times(len(faults))}"
+    elif all(fault.traits.is_spike for fault in faults):
         story = f"the load spiked {_times(len(faults))}"
     elif spikes := sum(fault.is_scheduled_load for fault in faults):
         story = f"the run had {some(len(faults) - spikes, 'fault')} and {some(spikes, 'spike')}"
@@ -262,7 +253,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
         story = f"{some(len(faults), 'fault')} were injected ({name_some(kinds)})"
     elif first.deploy and first.deploy.changes:
         story = f"a new version of {first.deploy.service} was deployed"
-    elif first.kind == "command" and first.how:
+    elif first.traits.runs_command and first.how:
         story = f"the command {first.how} ran at {contents.fault_at_s(first):.1f} s"
     else:
         story = what_happened(first, contents.fault_at_s(first))

@@ -21,7 +21,8 @@ from swarmproof.faults.kinds.commands import COMMAND
 from swarmproof.faults.options import RESERVED
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, canonical, check_kind, fault_spec, option_of
 from swarmproof.records.periods import parse_period_s
-from swarmproof.records.run.faults import SPIKE, SPIKE_TARGET
+from swarmproof.records.run.fault_traits import SPIKE
+from swarmproof.records.run.faults import SPIKE_TARGET
 from swarmproof.targets.tables import Duration
 
 #: Part of the format of run.json: every stored fault has these keys, with null for an option that was not given.

@@ -27,7 +27,7 @@ class Delete(Fault):
         Recipe("{several}", Hold.NONE, optional=ALL_DOWN, rank=515),
     )
     heal_word = "restart"
-    is_instant = is_deadly = dates_from_injection = True
+    is_instant = is_deadly = is_shutdown = dates_from_injection = True
     effect_within_s = 10.0
     _done = "deleted"
 
@@ -95,6 +95,7 @@ class Evict(Delete):
 
     name = "evict"
     summary = "evicts a Kubernetes pod, as a drain of its node does; a PodDisruptionBudget may refuse that"
+    is_shutdown = False  # results do not name it as the cause of a loss
     recipes = (Recipe("{main}", Hold.NONE, optional="a PodDisruptionBudget may refuse it", rank=517),)
     requires = (PODS,)
     _done = "evicted"

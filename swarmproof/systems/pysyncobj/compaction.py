@@ -24,6 +24,7 @@ LOOK_AGAIN_S = 0.0002
 class KillCompacting(Kill):
     name = "kill-compacting"
     summary = "SIGKILL as soon as a majority has written a new dump of its state: in the middle of a log compaction"
+    is_crash = False  # results count it neither as a plain kill nor as the cause of a loss
     requires = (COMPACTION,)
 
     def await_moment(self, victims: Sequence[Member]) -> str | None:

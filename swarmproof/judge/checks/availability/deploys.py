@@ -74,7 +74,7 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
         return _gap(f"may not have tested the new version: {_ONLY_IDLE}", _ROUTE)
     limits = [] if level == Reached.YES else _doubts(case, fault, deploy, period, level)
     overlap_ns = sum(end - begin for begin, end in deploy.side_by_side(end_ns))
-    is_rolling = deploy.changes and fault.kind != "restart" and len(deploy.running_at(period[0])) > 1
+    is_rolling = deploy.changes and not fault.traits.stops_all_first and len(deploy.running_at(period[0])) > 1
     if is_rolling and overlap_ns < _BRIEF_OVERLAP_NS:
         limits.append(f"both versions of {deploy.service} side by side for over {overlap_ns / NS_PER_S:.2f} s")
     return Coverage(None, tuple(limits), succeeded)

@@ -3,33 +3,20 @@
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.outages.detection import UNPLANNED, Impact
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.judge.outages.detection import Impact
+from swarmproof.records.run.faults import FaultRecord
 
-#: By kind of fault. `{}` stands for its victims.
-_TITLES: Final = {
-    "kill": "the kill of {}",
-    "term": "the shutdown of {}",
-    "pause": "the pause of {}",
-    "partition": "the partition of {}",
-    "power": "the power cut on {}",
-    "restart": "the restart of {}",
-    "rolling-restart": "the rolling restart of {}",
-    "command": "the command against {}",
-    SPIKE: "the spike",
-    UNPLANNED: "the outage",
-}
 #: A longer command would bury the sentence around it.
 _MAX_COMMAND_CHARS: Final = 100
 
 
 def fault_title(fault: FaultRecord) -> str:
     """Such as `the kill of postgres`, or `the link fault on app`."""
-    if fault.kind == "command" and 0 < len(fault.how) <= _MAX_COMMAND_CHARS:
+    if fault.traits.runs_command and 0 < len(fault.how) <= _MAX_COMMAND_CHARS:
         return f"the command {fault.how}"
-    if fault.times.cut_s:
+    if fault.isolated_first:
         return f"the isolation and kill of {fault.victims}"
-    return _TITLES.get(fault.kind, f"the {fault.kind} fault on {{}}").replace("{}", fault.victims)
+    return fault.wording.title.replace("{who}", fault.victims) or f"the {fault.kind} fault on {fault.victims}"
 
 
 def end_of(fault: FaultRecord) -> str:

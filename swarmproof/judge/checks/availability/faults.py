@@ -35,7 +35,6 @@ from swarmproof.records.run.faults import (
     HTTP_UNPARSED_BYTES,
     HTTP_UNSAFE,
     NOTHING_WRITTEN,
-    SPIKE,
     WAITED_S,
     FaultPeriod,
     FaultRecord,
@@ -193,7 +192,7 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, An
     if fault.figures.get(FILES_ELSEWHERE):
         advice = default_next_step(UNREACHED_FILES, UNKNOWN)
         return Message(f"did not reach all files ({fault.observed})", advice), detail
-    if fault.kind == SPIKE and (shortfall := _shortfall_of_spike(fault)):
+    if fault.traits.is_spike and (shortfall := _shortfall_of_spike(fault)):
         return shortfall, detail
     if fault.figures.get(NOTHING_WRITTEN):
         advice = "keep the data in {data} or name its folder with `data`, and add a task that writes"

@@ -35,7 +35,6 @@ from swarmproof.judge.observations.rulings import attributed
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.detection import (
-    IN_TURN,
     MISSING_REQUESTS,
     ON_START_REQUESTS,
     RELAPSE_S,
@@ -95,7 +94,7 @@ def assess(case: Case) -> Assessment:
     timeouts_s = (
         outage.timed_out_s - impact.begin_s
         for impact in case.impacts
-        if impact.fault.kind not in IN_TURN
+        if not impact.fault.traits.acts_in_turn
         for outage in impact.outages.values()
     )
     faults = outages_module.recoveries_of(case)

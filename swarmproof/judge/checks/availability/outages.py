@@ -34,7 +34,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, Impact, Outage, State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.message_ages import names_with_ages
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
@@ -403,7 +403,7 @@ def why_script_may_miss(case: Case, holds: Callable[[float], bool]) -> Message |
     outages: list[tuple[float, float, ScriptCause | None]] = []
     for impact in case.impacts:
         for outage in impact.outages.values():
-            took_s = outage.at_least_s if impact.fault.kind in IN_TURN else outage.proven_until_s - impact.begin_s
+            took_s = outage.at_least_s if impact.fault.traits.acts_in_turn else outage.proven_until_s - impact.begin_s
             outages.append((impact.begin_s, took_s, outage.script_cause))
     unplanned = (incident for incident in case.unplanned_outages if not incident.is_doubtful)
     outages += [(incident.begin_s, incident.at_least_s, _script_cause(case, incident)) for incident in unplanned]

@@ -13,10 +13,11 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
-from swarmproof.judge.outages.detection import UNPLANNED, Impact, State, UnservedUsers
+from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.judge.verdict import plural
+from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.run.observations import Observation, tolerate_options
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
 from swarmproof.records.service.routes import route_of

@@ -35,7 +35,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.loads.spikes import scheduled_spikes
 from swarmproof.records.measurements.histogram import merge
 from swarmproof.records.measurements.latency import SERVICE
-from swarmproof.records.run.faults import SPIKE, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.spike_protocol import GRACE_S
 
 #: A slowdown that begins so long after the deadline is not the fault's.
@@ -55,7 +55,8 @@ def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
     # A spike near a fault has no impact, but what it leaves behind is not normal either.
     spikes = list(map(_seconds_of, scheduled_spikes(requests.load, requests.latency)))
     stop = min([impacts[0].first, *(spike.start for spike in spikes)])
-    baseline = Baseline(requests, stop, [_seconds_of(impact.fault) for impact in impacts if impact.fault.kind == SPIKE])
+    spikes = [_seconds_of(impact.fault) for impact in impacts if impact.fault.traits.is_spike]
+    baseline = Baseline(requests, stop, spikes)
     windows, slowed_until_s = [], 0.0
     for impact in impacts:
         if only_slows(impact.fault):

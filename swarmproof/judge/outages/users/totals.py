@@ -7,7 +7,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.detection import IN_TURN, RELAPSE_S, UNPLANNED, Impact, State, UnservedUsers
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, State, UnservedUsers
 from swarmproof.judge.outages.periods import STALLED, Incident
 from swarmproof.judge.outages.reconnects import earlier_overload
 from swarmproof.judge.outages.recovery import UserRecovery
@@ -15,6 +15,7 @@ from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.background import Background, stray_shares
 from swarmproof.judge.outages.users.fates import Fate, FaultWindow, Outcome
 from swarmproof.judge.outages.users.progress import ordinary_steps
+from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.service.interruptions import Interruption, InterruptionKind
 from swarmproof.records.service.routes import route_of
 
@@ -165,7 +166,7 @@ def _count(impact: Impact, fates: Sequence[Fate], present: int, unserved_by_seco
 
 def _took_s(impact: Impact, row: Interruption, until_s: float) -> float:
     """A rolling fault has no single begin, so each interruption counts from its own."""
-    since_s = max(row.first_s, impact.begin_s) if impact.fault.kind in IN_TURN else impact.begin_s
+    since_s = max(row.first_s, impact.begin_s) if impact.fault.traits.acts_in_turn else impact.begin_s
     return round(max(until_s - since_s, 0.0), 4)
 
 

@@ -12,7 +12,7 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.recipes import Hold, Recipe
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation, variants_of
-from swarmproof.records.run.faults import SPIKE
+from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.networks import choose_network, why_isolation_may_break

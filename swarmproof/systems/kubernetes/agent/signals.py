@@ -50,7 +50,7 @@ class _Victim(NamedTuple):
 class Kill(_InPod):
     name = "kill"
     recipes = (Recipe("{main}", Hold.NONE, rank=10), Recipe("{several}", Hold.NONE, optional=ALL_DOWN, rank=510))
-    is_instant = is_deadly = dates_from_injection = True
+    is_instant = is_deadly = is_crash = dates_from_injection = True
     effect_within_s = 15.0
 
     def inject(self, injection: Injection) -> None:

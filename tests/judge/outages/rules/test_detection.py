@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.judge.outages.detection import (
-    ROLLING,
     Outage,
     State,
     UnservedUsers,
@@ -79,7 +78,7 @@ def test_a_rolling_fault_is_charged_with_its_longest_outage_or_slowdown():
         impact.slowdowns[READ] = Slowdown(began_after_s=10, began_by_s=10, at_least_s=13, after_s=14)
         return round(at_least_s, 1), impact.slow_bounds_s
 
-    assert (bounds_s("kill"), bounds_s(ROLLING)) == ((8.5, (13, 14)), (1.5, (3, 4)))
+    assert (bounds_s("kill"), bounds_s("rolling-kill")) == ((8.5, (13, 14)), (1.5, (3, 4)))
 
 
 def test_only_the_parts_after_the_fault_count_and_a_suspicion_proves_nothing():
@@ -171,7 +170,7 @@ def has_waited(trace):
         (14, 0.5, OK, GRACEFUL, False),  # far from the signal and from the exit
         (14, 0.5, FAILED, GRACEFUL, True),
         (14, 2, OK, GRACEFUL, True),
-        (14, 0.5, OK, {"faults": [(10, 20)], "kind": ROLLING}, True),
+        (14, 0.5, OK, {"faults": [(10, 20)], "kind": "rolling-kill"}, True),
     ],
 )
 def test_the_waits_that_are_outages(sent_s, takes_s, outcome, settings, is_outage):

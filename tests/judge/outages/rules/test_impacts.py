@@ -5,14 +5,14 @@ import math
 import pytest
 
 from swarmproof.compat.aliases.outages import history_of
-from swarmproof.judge.outages.detection import ROLLING, State
+from swarmproof.judge.outages.detection import State
 from swarmproof.judge.outages.impact import Outages, add_outages
 from swarmproof.judge.outages.periods import STALLED
 from swarmproof.judge.outages.subjects import ALL_NAMES
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.evidence import CallFailure, Place, Raised
 from swarmproof.records.measurements.latency import UNKNOWN
-from swarmproof.records.run.faults import SPIKE
+from swarmproof.records.run.fault_traits import SPIKE
 from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.ground_truth.simulator.trace import Trace, incident, silence
 from tests.ground_truth.simulator.user import TICK
@@ -39,7 +39,7 @@ def doubt(name, **fields):
     [
         (12, {}, 12),
         (12, SLOWING, 0),
-        (12, {"kind": ROLLING}, 0),
+        (12, {"kind": "rolling-kill"}, 0),
         (11, {}, 0),
         (11, {"figures": {"away_s": 1}}, 11),  # a restarted server answers before it is seen to be ready
         (30, {}, math.inf),

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from swarmproof.judge.outages.detection import ROLLING, State
+from swarmproof.judge.outages.detection import State
 from swarmproof.judge.outages.reconnects import Omission, earlier_overload, is_overloaded, script_cause
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.refused_calls import UNNAMED
@@ -97,7 +97,8 @@ def test_the_restarts_after_which_users_must_connect_again(kind, end_s, port, re
 
 
 @pytest.mark.parametrize(
-    ("kind", "sent_s", "state"), [("kill", 10.5, State.OPEN), ("kill", 11.5, State.FAILS), (ROLLING, 10.5, State.FAILS)]
+    ("kind", "sent_s", "state"),
+    [("kill", 10.5, State.OPEN), ("kill", 11.5, State.FAILS), ("rolling-kill", 10.5, State.FAILS)],
 )
 def test_only_a_request_to_pods_that_are_gone_needs_a_timeout(kind, sent_s, state):
     trace = Trace(kind=kind, figures={"away_s": 1}).ok(1, 10).hang(sent_s)

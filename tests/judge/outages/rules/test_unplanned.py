@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.outages.detection import ROLLING, Outage, State
+from swarmproof.judge.outages.detection import Outage, State
 from swarmproof.judge.outages.impact import beside_faults
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import UserRecovery
@@ -61,7 +61,7 @@ def test_a_slowing_fault_explains_what_ends_by_its_deadline(found, expected):
     ("found", "kind", "expected"),
     [
         (silence(10, 15, TICK), "kill", False),
-        (silence(10, 15, TICK), ROLLING, True),  # its recovery time is that of the longest outage
+        (silence(10, 15, TICK), "rolling-kill", True),  # its recovery time is that of the longest outage
         (silence(10, 15, READ), "kill", True),
         (silence(9, 15, TICK), "kill", True),
         (silence(10, 18, TICK), "kill", True),

@@ -2,11 +2,12 @@
 
 import pytest
 
-from swarmproof.judge.outages.detection import ROLLING, UNPLANNED, Outage, State
+from swarmproof.judge.outages.detection import Outage, State
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.users.progress import ordinary_steps
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.records.measurements.latency import OK
+from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
 from tests.judge.outages.users.rows import (
     NEW,
@@ -71,7 +72,7 @@ def test_users_that_missed_the_deadline_are_listed(case, expected):
         "failed after the outage of its name": (run(SERIES, outages={ORDER: outage(13)}), (5, 10)),
         "slept from within that outage": (run(SERIES, outages={ORDER: outage(16)}), (5, 5)),
         "listened from within it": (run(served(no_pushes(10, 15), 17), outages={ORDER: outage(16)}), (5, 7)),
-        "a rolling fault": (run(served(wait(27, 30)), kind=ROLLING, faults=[(10, 30)]), (3, 3)),
+        "a rolling fault": (run(served(wait(27, 30)), kind="rolling-kill", faults=[(10, 30)]), (3, 3)),
         "met 1 s after the fault": (run(served(wait(11, 15))), (5, 5)),
         "met 1 s after the last success": (run(served(wait(11, 15)), kind=UNPLANNED), (4, 5)),
         "prolonged by the script": (
