@@ -18,11 +18,17 @@ user.py        one user, recorded as a real one is
 scenario.py    a run as plain data
 server.py      answers requests, and logs them
 scripts.py     what the users of a `Load` do
+streams.py     how they read a streamed response
+follower.py    a ledger that follows their writes
 truth.py       what the server's log says; it does not import the product
 play.py        runs a scenario, ends its load and judges it
 blind_spots.py the harm that the manual does not promise to find
 properties.py  what must hold between the truth and the result
 generation.py  a scenario for each seed
+families.py    the same for spikes, streams, backlogs and other special kinds of run
+small_model.py the yardstick: a few general tests in place of the product's rules
+yardstick.py   lets that model end and judge a load
+comparison.py  the table of both judges' verdicts
 corpus.py      the scenarios in pinned/, each of which needs some clause of the rules
 crowd.py       users with a handwritten script, for tests of single rules
 sketch.py      handwritten requests, for the same

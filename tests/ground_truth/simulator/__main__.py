@@ -4,9 +4,12 @@ import argparse
 import json
 from collections import Counter, defaultdict
 
+from tests.ground_truth.simulator import families
+from tests.ground_truth.simulator.comparison import Comparison
 from tests.ground_truth.simulator.generation import PUBLISHED_SEEDS, TUNING_SEEDS, generate
-from tests.ground_truth.simulator.play import play
+from tests.ground_truth.simulator.play import Run, play
 from tests.ground_truth.simulator.properties import (
+    FALSE_INVALID,
     FALSE_VALID,
     LOWER_BOUND,
     UPPER_BOUND,
@@ -36,7 +39,40 @@ def main() -> None:
     parser.add_argument("seeds", choices=("tuning", "published"), help="only `tuning` lists the evident violations")
     parser.add_argument("count", type=int)
     parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--model", action="store_true", help="add a table with the small model's verdicts")
+    parser.add_argument(
+        "--families",
+        nargs="*",
+        choices=families.FAMILIES,
+        metavar="NAME",
+        help=f"instead, compare both judges on COUNT seeds of these, or of all: {', '.join(families.FAMILIES)}",
+    )
+    parser.add_argument("--wrong", action="store_true", help="list each false VALID and false INVALID")
     options = parser.parse_args()
+    comparison = Comparison()
+    (_play_general if options.families is None else _play_families)(options, comparison)
+    if comparison.counts:
+        print("\nVALID / INVALID / UNKNOWN:\n", *comparison.lines(), sep="\n")
+
+
+def _play_families(options: argparse.Namespace, comparison: Comparison) -> None:
+    seeds = families.TUNING_SEEDS if options.seeds == "tuning" else families.PUBLISHED_SEEDS
+    for family in options.families or families.FAMILIES:
+        for seed in families.seeds_of(family, seeds)[options.first :][: options.count]:
+            run = play(families.generate(seed))
+            comparison.add(family, run)
+            _list_if_wrong(run, options)
+
+
+def _list_if_wrong(run: Run, options: argparse.Namespace) -> None:
+    listed = evident_violations(run) if options.seeds == "tuning" else []
+    if options.wrong:
+        listed += [name for name in violations(run) if name in (FALSE_VALID, FALSE_INVALID) and name not in listed]
+    if listed:
+        print(f"{run.scenario.seed}: {listed}", json.dumps(to_plain(run.scenario)), run.truth, run.result, sep="\n  ")
+
+
+def _play_general(options: argparse.Namespace, comparison: Comparison) -> None:
     seeds = TUNING_SEEDS if options.seeds == "tuning" else PUBLISHED_SEEDS
     counts = defaultdict(Counter)
     for seed in seeds[options.first :][: options.count]:
@@ -48,8 +84,9 @@ def main() -> None:
         if BOUNDS.intersection(violated):
             row[WRONG_TIME] += 1
             row[HIDDEN_TIME] += BOUNDS.isdisjoint(evident)
-        if evident and seeds is TUNING_SEEDS:
-            print(f"{seed}: {evident}", json.dumps(to_plain(run.scenario)), run.truth, run.result, sep="\n  ")
+        _list_if_wrong(run, options)
+        if options.model:
+            comparison.add("general", run)
     for has_faults, heading in ((True, "after a fault, the server"), (False, "without a planned fault, the server")):
         print(f"\n| {heading} | {' | '.join(COLUMNS)} |\n|---|{'---|' * len(COLUMNS)}")
         for health, title in ROWS.items():

@@ -32,7 +32,7 @@ def _hidden(scenario: Scenario, harm: Harm, log: Sequence[Entry], end_s: float) 
         return
     is_failure = harm.effect in (Effect.FAIL, Effect.REFUSE)
     is_unremarkable = is_failure and (_is_like_ordinary_failures(harm, log) or _is_stray(scenario, met, log))
-    if is_unremarkable or (not scenario.faults and _needs_a_fault(harm)):
+    if is_unremarkable or (not scenario.is_announced and _needs_a_fault(harm)):
         yield from met
     for session in {entry.session for entry in met} if harm.effect in (Effect.MUTE, Effect.REDIRECT) else ():
         of_user = [entry for entry in met if entry.session == session]

@@ -2,6 +2,8 @@
 
 from tests.ground_truth.simulator.blind_spots import evident_truth
 from tests.ground_truth.simulator.play import Run
+from tests.ground_truth.simulator.scenario import STREAM
+from tests.ground_truth.simulator.streams import EVENT_GAPS
 from tests.ground_truth.simulator.truth import Health, Truth
 
 FALSE_INVALID = "a healthy server is never INVALID"
@@ -28,11 +30,13 @@ def evident_violations(run: Run) -> list[str]:
 def _violated(run: Run, truth: Truth) -> list[str]:
     scenario, result = run.scenario, run.result
     slack_s = PRECISION_S + 3 * scenario.server.takes_s + (0 if scenario.has_bursts else 1)
+    if any(STREAM in load.names for load in scenario.loads):  # after a harm, a stream goes on with its next event
+        slack_s += EVENT_GAPS[1] * scenario.server.event_s
     # Users that give up stay unserved, whatever the server does.
     keeps_trying = not any(load.after_failure for load in scenario.loads)
     # A fault that is never healed may do harm for as long as it lasts.
     must_recover = not scenario.tolerate and all(fault.healed_s for fault in scenario.faults)
-    is_timed = must_recover and bool(scenario.faults) and result.after_s is not None
+    is_timed = must_recover and scenario.is_announced and result.after_s is not None
     violated = {
         FALSE_INVALID: truth.health is Health.HEALTHY and result.verdict == "invalid",
         FALSE_VALID: must_recover and truth.health is Health.BROKEN and result.verdict == "valid",

@@ -8,6 +8,11 @@ from enum import StrEnum, auto
 from typing import Any, NamedTuple
 
 READ, WRITE, LOGIN = "GET /", "POST /orders", "POST /login"
+#: The `Server` treats these names specially.
+POLL, EXPORT, STREAM = "GET /poll", "GET /export", "GET /events"
+#: Names in the server's log that no user sends: an event of a stream, a job of the follower, and a read of its results.
+EVENT, JOB, JOB_READ = f"{STREAM} data", "job", "read of jobs"
+SPIKE, ROLLING = "spike", "rolling-kill"
 
 
 class Load(NamedTuple):
@@ -61,6 +66,32 @@ class Server(NamedTuple):
     limit_window_s: float = 1
     #: Where a successful POST leads.
     leads_to: str = ""
+    #: It holds a POLL until there is news, which comes at random with a mean interval, or for at most `poll_s`.
+    poll_s: float = 0
+    news_s: float = math.inf
+    #: What an EXPORT takes beyond the service time.
+    export_s: float = 0
+    #: The gap between the events of a STREAM, and their number. It fills longer gaps with heartbeats, if it has any.
+    event_s: float = 1
+    events: float = math.inf
+    has_heartbeats: bool = False
+    #: Each stored WRITE makes every later READ so much slower.
+    grows_s: float = 0
+    #: From then on it rightly rejects the users' tokens, which they never renew.
+    tokens_expire_s: float = math.inf
+
+
+class Follower(NamedTuple):
+    """A worker that does one JOB for each acknowledged WRITE, in order, and the ledger that follows its results."""
+
+    takes_s: float = 0.05
+    #: A result can be read so long after its job, or only at the next multiple of `batch_s`.
+    lag_s: float = 0
+    batch_s: float = 0
+    #: The ledger's `within`.
+    within_s: float = 15
+    #: Reads of the results fail while it is further behind than this.
+    unreadable_after_s: float = math.inf
 
 
 class Effect(StrEnum):
@@ -98,6 +129,10 @@ class Fault(NamedTuple):
     at_s: float
     healed_s: float | None
     kind: str = "kill"
+    #: If not, it has no record, and only the truth knows it: a spike in the stages, or somebody else's failover.
+    is_injected: bool = True
+    #: An injected spike multiplies the rates by this.
+    factor: int = 1
 
 
 class Scenario(NamedTuple):
@@ -117,6 +152,25 @@ class Scenario(NamedTuple):
     #: False for the records of release 0.2.0.
     has_bursts: bool = True
     seed: int = 0
+    #: For so long after the end of the load, a running task may go on.
+    stop_timeout_s: float = 0
+    follower: Follower | None = None
+    #: For the truth, no shorter delay is plainly a harm.
+    plain_delay_s: float = 2.0
+
+    @property
+    def injected(self) -> tuple[Fault, ...]:
+        return tuple(fault for fault in self.faults if fault.is_injected)
+
+    @property
+    def is_announced(self) -> bool:
+        """Whether the judge can know of a fault or a spike."""
+        return any(fault.is_injected or fault.kind == SPIKE for fault in self.faults)
+
+    @property
+    def deadline_s(self) -> float:
+        """That of the last fault."""
+        return max(fault.healed_s or fault.at_s for fault in self.faults) + self.within_s
 
 
 def to_plain(value: Any) -> Any:
@@ -128,7 +182,7 @@ def to_plain(value: Any) -> Any:
 
 
 def from_plain(plain: Any, kind: Any = Scenario) -> Any:
-    kinds = {"loads": Load, "server": Server, "faults": Fault, "harms": Harm, "effect": Effect}
+    kinds = {"loads": Load, "server": Server, "follower": Follower, "faults": Fault, "harms": Harm, "effect": Effect}
     if isinstance(plain, dict):
         return kind(**{name: from_plain(item, kinds.get(name)) for name, item in plain.items()})
     if isinstance(plain, list):

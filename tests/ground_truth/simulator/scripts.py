@@ -3,15 +3,17 @@
 import itertools
 import math
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
 
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.measurements import latency
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, ERROR_REPLIES, USERS_STARTED
 from swarmproof.records.measurements.load_account import EndCause, UserEnd
 from swarmproof.records.service.interruptions import InterruptionEnd
-from tests.ground_truth.simulator.scenario import LOGIN, Load
-from tests.ground_truth.simulator.server import LIMITED, NO_RESPONSE, SERVED, RunningServer
+from tests.ground_truth.simulator.scenario import LOGIN, SPIKE, STREAM, WRITE, Fault, Load
+from tests.ground_truth.simulator.server import EXPIRED, LIMITED, NO_RESPONSE, SERVED, RunningServer
+from tests.ground_truth.simulator.streams import read_stream
 from tests.ground_truth.simulator.user import DIAL, TICK, User
 from tests.ground_truth.simulator.world import Process, World
 
@@ -20,10 +22,19 @@ MAX_LATENESS_S = 10
 RETRY_AFTER_S = 0.1
 
 
+class System(NamedTuple):
+    """What the users meet. `note_write` is told the session of each acknowledged WRITE."""
+
+    server: RunningServer
+    faults: Sequence[Fault]
+    note_write: Callable[[int], None] | None
+
+
 class ScriptedUser(User):
-    def __init__(self, world: World, class_name: str, load: Load, server: RunningServer) -> None:
+    def __init__(self, world: World, class_name: str, load: Load, system: System) -> None:
         super().__init__(world, class_name, is_followed=load.is_followed)
-        self._load, self._server, self._names = load, server, _names(world, load)
+        self._load, self._server, self._names = load, system.server, _names(world, load)
+        self._note_write = system.note_write
         self._session: int | None = None
         self.account.started += 1
         world.evidence.activity[USERS_STARTED][world.second + 1] += 1
@@ -33,6 +44,8 @@ class ScriptedUser(User):
             if self._load.stages:
                 self.account.task_starts[self.world.second] += 1
             yield from self._listen() if self._load.push_s else self.task()
+            if self.world.is_stopping:
+                self.finish()
             think_s = self.world.rng.uniform(*self._load.think_s)
             self.account.think_s += think_s
             yield from self.sleep(think_s)
@@ -78,6 +91,11 @@ class ScriptedUser(User):
             world.evidence.activity[ERROR_REPLIES][world.second] += 1
             if reply.status == LIMITED:
                 world.evidence.note_overload(name, self.now_ns)
+            world.evidence.client_errors.update([name] * (reply.status == EXPIRED))
+        if is_ok and name == WRITE and self._note_write:
+            self._note_write(self._session)
+        if is_ok and name == STREAM:
+            return (yield from read_stream(self, self._server, reply, load.timeout_s))
         return is_ok
 
     def _listen(self) -> Process:
@@ -118,8 +136,8 @@ def _names(world: World, load: Load) -> Iterator[str]:
 class UserClass:
     """Starts the users of one `Load`."""
 
-    def __init__(self, world: World, name: str, load: Load, server: RunningServer, group: LoadGroup) -> None:
-        self._world, self.name, self._load, self._server, self._group = world, name, load, server, group
+    def __init__(self, world: World, name: str, load: Load, system: System, group: LoadGroup) -> None:
+        self._world, self.name, self._load, self._system, self._group = world, name, load, system, group
         self.users: list[ScriptedUser] = []
         self._free: deque[ScriptedUser] = deque()
         #: When the arrivals were due that wait for a user.
@@ -127,7 +145,7 @@ class UserClass:
         world.start(self._arrivals() if load.rate else self._stages() if load.stages else self._ramp())
 
     def _new_user(self) -> ScriptedUser:
-        self.users.append(ScriptedUser(self._world, self.name, self._load, self._server))
+        self.users.append(ScriptedUser(self._world, self.name, self._load, self._system))
         return self.users[-1]
 
     def _ramp(self) -> Process:
@@ -138,6 +156,8 @@ class UserClass:
     def _stages(self) -> Process:
         for at_s, count in self._group.user_steps():
             yield max(at_s - self._world.now_s, 0)
+            if self._world.is_stopping:
+                return
             while len(self.users) < count:
                 self._world.start(self._new_user().run())
             while len(self.users) > count:
@@ -145,22 +165,28 @@ class UserClass:
 
     def _arrivals(self) -> Process:
         world, backlog, due_s = self._world, self._backlog, 0.0
-        while True:
+        while not world.is_stopping:
             while backlog and world.now_s - backlog[0] > MAX_LATENESS_S:
                 world.evidence.activity[DROPPED_ARRIVALS][int(world.start_s + backlog.popleft())] += 1
                 world.load["dropped"] = world.load.get("dropped", 0) + 1
-            if rate := self._group.rate_at(due_s):
+            if rate := self._group.rate_at(due_s) * self._factor_at(due_s):
                 backlog.append(due_s)
                 if self._free or len(self.users) < self._load.users:
                     world.start(self._work(self._free.popleft() if self._free else self._new_user()))
             due_s += 1 / (rate or 10)
             yield max(due_s - world.now_s, 0)
 
+    def _factor_at(self, at_s: float) -> int:
+        spikes = (fault for fault in self._system.faults if fault.kind == SPIKE)
+        return math.prod(spike.factor for spike in spikes if spike.at_s <= at_s < spike.healed_s)
+
     def _work(self, user: ScriptedUser) -> Process:
         user.is_asleep = False
         while self._backlog and not user.ending:
             user.account.task_starts[self._world.second] += 1
             yield from user.task(user.now_s - self._backlog.popleft())
+            if self._world.is_stopping:
+                user.finish()
         if user.ending:
             self.users.remove(user)
         else:

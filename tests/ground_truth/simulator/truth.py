@@ -1,18 +1,20 @@
 """What really happened, by the server's settings and its log. Nothing here imports the product."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
-from tests.ground_truth.simulator.scenario import Effect, Scenario
+from tests.ground_truth.simulator.scenario import ROLLING, SPIKE, Effect, Scenario
 from tests.ground_truth.simulator.server import SERVED, Entry
 
-#: A delay is plain if it is at least this long, and this many times the service time.
-PLAIN_DELAY_S, PLAIN_FACTOR = 2.0, 10
+#: A delay is plain if it reaches the scenario's `plain_delay_s`, and this many times the service time.
+PLAIN_FACTOR = 10
 #: A shorter wait for a worker is no trouble.
 ORDINARY_QUEUE_S = 0.25
 #: Harm that ends so soon after a deadline allows either verdict.
 MARGIN_S = 1.0
+
+Period = tuple[float, float]
 
 
 class Health(StrEnum):
@@ -28,7 +30,8 @@ class Health(StrEnum):
 
 class Truth(NamedTuple):
     health: Health
-    #: The longest time from a fault until a request was plainly harmed, and until all trouble was over.
+    #: The longest time from a fault until a request was plainly harmed, and until all trouble was over. For
+    #: a rolling fault or a spike, these count from the begin of each trouble.
     harmed_for_s: float
     troubled_for_s: float
     #: The requests that were plainly harmed after their deadline.
@@ -39,7 +42,8 @@ def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
     queued = [entry for entry in log if entry.queued_s > ORDINARY_QUEUE_S]
     troubles = [(harm.begin_s, harm.end_s + harm.delay_s) for harm in scenario.harms if harm.begin_s < end_s]
     troubles += [(entry.sent_s, entry.ended_s) for entry in queued]
-    harmed = [period for entry in log if (period := _harmed_period(scenario, entry, end_s))]
+    watched_until_s = end_s + scenario.stop_timeout_s
+    harmed = [period for entry in log if (period := _harmed_period(scenario, entry, watched_until_s))]
     first_s = min(troubles, default=(0, 0))[0]
 
     def cause(at_s: float) -> tuple[float, float]:
@@ -49,7 +53,7 @@ def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
                 return fault.at_s, (fault.healed_s or fault.at_s) + scenario.within_s
         return first_s, first_s + scenario.within_s
 
-    def longest_s(periods: Sequence[tuple[float, float]]) -> float:
+    def longest_s(periods: Sequence[Period]) -> float:
         return max((until_s - cause(at_s)[0] for at_s, until_s in periods), default=0)
 
     late = [until_s for at_s, until_s in harmed if until_s > cause(at_s)[1] + MARGIN_S]
@@ -60,20 +64,45 @@ def truth_of(scenario: Scenario, log: Sequence[Entry], end_s: float) -> Truth:
     else:
         is_lasting = any(until_s > end_s for _, until_s in troubles)
         health = Health.BROKEN if is_lasting else Health.LATE
+    if any(fault.kind in (ROLLING, SPIKE) for fault in scenario.faults):
+        return Truth(health, *_longest_in_turn_s(troubles, harmed, log), len(late))
     # Without a fault, the clock starts with the first request that the trouble caught in flight.
-    caught_s = max((first_s - entry.sent_s for entry in log if entry.harm and not scenario.faults), default=0)
+    caught_s = max((first_s - entry.sent_s for entry in log if entry.harm and not scenario.is_announced), default=0)
     return Truth(health, longest_s(harmed), longest_s(troubles) + max(caught_s, 0), len(late))
 
 
-def _harmed_period(scenario: Scenario, entry: Entry, end_s: float) -> tuple[float, float] | None:
+def _longest_in_turn_s(troubles: Sequence[Period], harmed: Sequence[Period], log: Sequence[Entry]) -> Period:
+    """Return the longest plain harm within one trouble, and the longest trouble with no good reply in between."""
+    served_s = [entry.ended_s for entry in log if entry.status == SERVED and not entry.harm]
+    harmed_for_s = 0.0
+    for begin_s, end_s in _joined(troubles, lambda *_: True):
+        if within := [period for period in harmed if begin_s <= period[0] <= end_s]:
+            harmed_for_s = max(harmed_for_s, max(until_s for _, until_s in within) - min(within)[0])
+    unbroken = _joined(troubles, lambda begin_s, end_s: any(begin_s < at_s < end_s for at_s in served_s))
+    return harmed_for_s, max((end_s - begin_s for begin_s, end_s in unbroken), default=0)
+
+
+def _joined(periods: Sequence[Period], separates: Callable[[float, float], bool]) -> list[Period]:
+    """Join the periods that overlap, or whose gap does not separate them."""
+    joined: list[Period] = []
+    for begin_s, end_s in sorted(periods):
+        if not joined or (joined[-1][1] < begin_s and separates(joined[-1][1], begin_s)):
+            joined.append((begin_s, end_s))
+        else:
+            joined[-1] = joined[-1][0], max(joined[-1][1], end_s)
+    return joined
+
+
+def _harmed_period(scenario: Scenario, entry: Entry, end_s: float) -> Period | None:
     """Return when the request met trouble, and until when its client could see that; None if it plainly met none."""
     harm = entry.harm
     if not (harm or entry.queued_s):
         return None
-    met_s = max(entry.sent_s, harm.begin_s) if harm else entry.sent_s
+    due_s = entry.sent_s + entry.usual_s
+    met_s = max(due_s, harm.begin_s) if harm else due_s
     expired_s = entry.sent_s + min(load.timeout_s for load in scenario.loads)
     seen_s = min(entry.ended_s, expired_s, end_s)
-    if seen_s == expired_s or seen_s - met_s >= max(PLAIN_DELAY_S, PLAIN_FACTOR * scenario.server.takes_s):
+    if seen_s == expired_s or seen_s - met_s >= max(scenario.plain_delay_s, PLAIN_FACTOR * scenario.server.takes_s):
         is_answered_late = harm and harm.effect is Effect.HOLD and seen_s in (entry.ended_s, end_s)
         return met_s, min(seen_s, harm.end_s) if is_answered_late else met_s
     is_shed = entry.queued_s > scenario.server.sheds_after_s

@@ -36,6 +36,8 @@ class User:
         self.is_asleep, self.ending = False, None
         #: The outcome under which a failed request is recorded.
         self.failure = FAILED
+        #: The `StreamLife` of the response that it reads.
+        self.stream = None
         self._pending, self._pushed_ns, self._is_quiet = None, 0, False
         if is_followed:
             self.service = _Service(world.workers[self.number % 2].of_class(class_name), lambda: self.is_asleep)
@@ -91,6 +93,13 @@ class User:
             self.service.note_activity(self.now_ns)
         return outcome == OK
 
+    def fail_afterwards(self, name, returned_ns):
+        """The body of a response has broken off, after its head was recorded as a success."""
+        self.world.recorder.fail_afterwards(name, returned_ns, self.now_ns)
+        self.account.count_request(name, OK, -1)
+        self.account.count_request(name, FAILED)
+        self.service.note_failure(name, self.now_ns, self.now_ns)
+
     def lose_connection(self):
         self.world.evidence.note_role(LISTEN, Role.PUSH)
         self._record(LISTEN, self.now_ns, self.now_ns, FAILED)
@@ -127,7 +136,14 @@ class User:
         self.service.leave(ending, self.now_ns)
         self.world.evidence.activity[USERS_ENDED][self.world.second + 1] += 1
 
+    def finish(self):
+        """End with the load, between two tasks."""
+        self.stop()
+        self.ending = self.ending or InterruptionEnd.EXCUSED
+
     def stop(self):
+        if self.stream:
+            self.stream.leave()
         if self._pending:
             (name, due_ns, sent_ns), self._pending = self._pending, None
             self.world.recorder.cancelled(name, due_ns, sent_ns, self.now_ns)

@@ -2,7 +2,7 @@
 
 import heapq
 import itertools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from random import Random
 from typing import Any, Self
 
@@ -40,6 +40,10 @@ class World:
         self.facts: dict[str, Any] = {"load": self.load}
         #: False for the records of release 0.2.0.
         self.has_bursts = True
+        #: Adds what the product has only summed up so far to the evidence.
+        self.gather: Callable[[], object] = lambda: None
+        #: Whether the load has ended, so that only running tasks go on.
+        self.is_stopping = False
         self._store = LatencyStore(None, self.ns(0))
         self._due: list[tuple[float, int, Process]] = []
         self._order, self._recorded_stalls = itertools.count(), 0
@@ -76,19 +80,29 @@ class World:
                 self.start(process, wait_s)
         self.now_s = self.end_s = until_s
 
-    def stop_at(self, end_s: float) -> None:
+    def stop_at(self, end_s: float, stop_timeout_s: float = 0) -> None:
         self.run_until(end_s)
         self.load["end_ns"] = self.ns(end_s)
         for worker in self.workers:
             worker.stop(self.ns(end_s))
+        if stop_timeout_s:
+            self._finish_tasks(end_s + stop_timeout_s)
         for user in self.everyone:
             user.stop()
         self._report()
+        self.end_s = end_s
+
+    def _finish_tasks(self, until_s: float) -> None:
+        self.is_stopping, self.recorder.stopped_ns = True, self.ns(until_s)
+        for user in self.everyone:
+            if user.is_asleep:
+                user.finish()
+        self.run_until(until_s)
 
     def reports(self) -> Process:
         """Count the users once a second, and report their interruptions."""
         next_second = int(self.start_s)
-        while True:
+        while not self.is_stopping:
             for second in range(next_second, next_second := self.second + 1):
                 for user in self.everyone:
                     user.count(second)
@@ -101,6 +115,7 @@ class World:
 
     def latencies(self) -> LatencyStore:
         """Return the store, with all that has been recorded until now."""
+        self.gather()
         store, delta = self._store, self.recorder.take()
         if not self.has_bursts:
             del delta["bursts"]
