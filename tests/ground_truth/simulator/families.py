@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable
 from random import Random
 
-from tests.ground_truth.simulator.generation import AFTERMATHS
+from tests.ground_truth.simulator.generation import AFTERMATHS, outage_of
 from tests.ground_truth.simulator.scenario import (
     EVENT,
     EXPORT,
@@ -92,11 +92,11 @@ def stop_timeout(rng: Random, lasts_s: float) -> Scenario:
     """Tasks may finish after the load. Some always take long, and others hang since shortly before its end."""
     fault = _fault(rng)
     run_time_s = fault.healed_s + rng.choice((12, 20))
-    loads = (_shoppers(rng), *rng.choice(((), (Load(2, names=(EXPORT,), timeout_s=math.inf),))))
-    loads = tuple(load._replace(timeout_s=math.inf) for load in loads)
+    shoppers = _shoppers(rng)._replace(timeout_s=math.inf)
+    loads = rng.choice(((shoppers,), (shoppers, Load(2, names=(EXPORT,)))))
     hang = Harm(Effect.HOLD, 0, names=rng.choice(("", WRITE)))
-    begin_s = rng.choice((fault.healed_s, run_time_s - 4, run_time_s - 1)) if lasts_s > _LATE_S else fault.healed_s
-    harms = (_outage(fault), *_lasting(hang, begin_s, lasts_s))
+    lasting_from_s = rng.choice((fault.healed_s, run_time_s - 4, run_time_s - 1))
+    harms = (outage_of(fault), *_lasting(hang, lasting_from_s if lasts_s == math.inf else fault.healed_s, lasts_s))
     server = _quick_server(rng)._replace(export_s=rng.choice((3, 8)))
     return Scenario(loads, server, (fault,), harms, run_time_s=run_time_s, stop_timeout_s=rng.choice((5, 30)))
 
@@ -143,13 +143,13 @@ def background_errors(rng: Random, lasts_s: float) -> Scenario:
 
 def growing_data(rng: Random, lasts_s: float) -> Scenario:
     """Each order makes the list of all orders slower, whatever else happens. That is no harm of the fault."""
-    users, server = rng.choice((2, 4)), Server(0.01, grows_s=rng.choice((0.0005, 0.002, 0.005)))
+    users, server = rng.choice((2, 4)), Server(rng.choice((0.01, 0.03)), grows_s=rng.choice((0.0005, 0.001, 0.003)))
     load = Load(users, (0.25, 0.75), (WRITE, READ))
     after = rng.choice((_some_failures(rng), Harm(Effect.HOLD, 0, names=READ), Harm(Effect.SLOW, 0, delay_s=4)))
     if rng.random() < 0.5:
         return _with_outage(rng, Scenario((load,), server), after, lasts_s)
     at_s = rng.choice((6, 12))
-    event = Fault(at_s, at_s + rng.choice((4, 8)), SPIKE, is_injected=False)
+    event = Fault(at_s, at_s + rng.choice((4, 12)), SPIKE, is_injected=False)
     load = load._replace(users=5 * users, stages=_peak(users, 5 * users, event))
     harms = _lasting(after, event.healed_s, lasts_s)
     return Scenario((load,), server, (event,), harms, run_time_s=event.healed_s + rng.choice((16, 25)))
@@ -159,7 +159,7 @@ def unannounced_event(rng: Random, lasts_s: float) -> Scenario:
     """Somebody else fails the system over. The script has a limit on the recovery, and the plan has no fault."""
     event = _fault(rng)._replace(is_injected=False)
     after = rng.choice((_short_delay(rng), _some_failures(rng), _any_aftermath(rng)))
-    harms = (_outage(event), *_lasting(after, event.healed_s, lasts_s))
+    harms = (outage_of(event), *_lasting(after, event.healed_s, lasts_s))
     server = Server(0.02, flaky=rng.choice((0, 0.002)))
     scenario = Scenario((_shoppers(rng),), server, (event,), harms, limits=("recovery<15s",))
     return scenario._replace(run_time_s=event.healed_s + rng.choice((20, 30)), plain_delay_s=_SHORT_DELAY_S)
@@ -218,10 +218,6 @@ def _fault(rng: Random) -> Fault:
     return Fault(at_s, at_s + rng.choice((1, 3)), rng.choice(("kill", "kill", "pause")))
 
 
-def _outage(fault: Fault) -> Harm:
-    return Harm(Effect.REFUSE if fault.kind == "kill" else Effect.HOLD, fault.at_s, fault.healed_s)
-
-
 def _run_time_s(rng: Random, fault: Fault) -> float:
     """Mostly 0, so that the judge ends the load."""
     return rng.choice((0, 0, 0, fault.healed_s + rng.choice((15, 25))))
@@ -229,7 +225,7 @@ def _run_time_s(rng: Random, fault: Fault) -> float:
 
 def _with_outage(rng: Random, scenario: Scenario, after: Harm, lasts_s: float) -> Scenario:
     fault = _fault(rng)
-    harms = (_outage(fault), *_lasting(after, fault.healed_s, lasts_s))
+    harms = (outage_of(fault), *_lasting(after, fault.healed_s, lasts_s))
     return scenario._replace(faults=(fault,), harms=harms, run_time_s=_run_time_s(rng, fault))
 
 

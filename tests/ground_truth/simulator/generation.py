@@ -83,6 +83,10 @@ def generate_unusual(seed: int) -> Scenario:
     return scenario
 
 
+def outage_of(fault: Fault) -> Harm:
+    return Harm(Effect.REFUSE if fault.kind == "kill" else Effect.HOLD, fault.at_s, fault.healed_s)
+
+
 def _sometimes(rng: Random, chance: float, value, otherwise):
     return value if rng.random() < chance else otherwise
 
@@ -152,7 +156,7 @@ def _faults(rng: Random) -> tuple[Fault, ...]:
 def _harms(rng: Random, faults: tuple[Fault, ...], loads: tuple[Load, ...]) -> tuple[Harm, ...]:
     if rng.random() < 0.06:
         return ()
-    harms = tuple(Harm(Effect.REFUSE if kind == "kill" else Effect.HOLD, *period) for *period, kind in faults)
+    harms = tuple(map(outage_of, faults))
     healed_s = faults[-1].healed_s
     after = rng.choice(list(AFTERMATHS.values()))(rng, healed_s)
     if any(load.push_s for load in loads) and rng.random() < 0.7:

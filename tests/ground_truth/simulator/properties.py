@@ -1,5 +1,7 @@
 """What must hold between the truth of a run and the product's result."""
 
+import math
+
 from tests.ground_truth.simulator.blind_spots import evident_truth
 from tests.ground_truth.simulator.play import Run
 from tests.ground_truth.simulator.scenario import STREAM
@@ -32,8 +34,10 @@ def _violated(run: Run, truth: Truth) -> list[str]:
     slack_s = PRECISION_S + 3 * scenario.server.takes_s + (0 if scenario.has_bursts else 1)
     if any(STREAM in load.names for load in scenario.loads):  # after a harm, a stream goes on with its next event
         slack_s += EVENT_GAPS[1] * scenario.server.event_s
-    # Users that give up stay unserved, whatever the server does.
-    keeps_trying = not any(load.after_failure for load in scenario.loads)
+    # Users that give up, or that never renew their tokens, stay unserved whatever the server does.
+    keeps_trying = (
+        not any(load.after_failure for load in scenario.loads) and scenario.server.tokens_expire_s == math.inf
+    )
     # A fault that is never healed may do harm for as long as it lasts.
     must_recover = not scenario.tolerate and all(fault.healed_s for fault in scenario.faults)
     is_timed = must_recover and scenario.is_announced and result.after_s is not None
