@@ -35,7 +35,7 @@ if os.environ.get("ACCURACY_USER") == "stock":
             wait_for_ones_place()
             super().on_start()
 elif os.environ.get("ACCURACY_USER") == "http":
-    from swarmproof.load.fleet import extension
+    from swarmproof.fleet import extension
     from swarmproof.users.http import FastHttpUser
 
     _item = count()
@@ -54,7 +54,7 @@ elif os.environ.get("ACCURACY_USER") == "http":
                 if response.text != url:
                     response.failure("wrong item")
 else:
-    from swarmproof.load.fleet import extension  # noqa: F401
+    from swarmproof.fleet import extension  # noqa: F401
     from swarmproof.users.envelope.user import EnvelopeUser
 
     class Ours(EnvelopeUser):

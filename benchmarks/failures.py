@@ -18,8 +18,8 @@ import gevent
 from locust.env import Environment
 
 import swarmproof
-from swarmproof.load.fleet.observing import other_clients
-from swarmproof.load.fleet.observing.failure_examples import failure_examples
+from swarmproof.load.observing import other_clients
+from swarmproof.load.observing.failure_examples import failure_examples
 from swarmproof.records.recorder import recorder
 
 BUDGET: Final = 1.05

@@ -2,7 +2,7 @@
 
 from locust import constant, task
 
-from swarmproof.load.fleet import extension  # noqa: F401  (progress: it says when all are there)
+from swarmproof.fleet import extension  # noqa: F401  (progress: it says when all are there)
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 
 

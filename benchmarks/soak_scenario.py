@@ -11,7 +11,7 @@ from locust import constant, events, task
 from locust.env import Environment
 from locust.runners import MasterRunner
 
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.fleet import extension  # noqa: F401
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.users.envelope.user import EnvelopeUser
 

@@ -48,7 +48,7 @@ elif STREAMS:
     import locust
 
     from swarmproof import FastHttpUser
-    from swarmproof.load.fleet import extension  # noqa: F401  (the run is recorded)
+    from swarmproof.fleet import extension  # noqa: F401  (the run is recorded)
 
     class Listener(FastHttpUser):
         @locust.task

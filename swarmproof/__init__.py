@@ -66,13 +66,13 @@ if TYPE_CHECKING:
 
     from swarmproof.judge import check_history
     from swarmproof.load.calls.answers import Answer
+    from swarmproof.load.declaration import Load
     from swarmproof.load.feeds.errors import FeedUsedUp
     from swarmproof.load.feeds.feed import Feed
     from swarmproof.load.metrics import Metric, group
     from swarmproof.load.numbering.functions import iteration_number, user_number
+    from swarmproof.load.rate_shape import RateShape
     from swarmproof.load.recording.failures import ServerError
-    from swarmproof.load.scheduling.declaration import Load
-    from swarmproof.load.timing.rate_shape import RateShape
     from swarmproof.protocols.calls.messages import ErrorReply, Push, Refusal
     from swarmproof.records.histories.jsonl import read_jsonl
     from swarmproof.records.histories.operations import Operation
@@ -214,7 +214,7 @@ _HOMES = {
     "FramedUser": "users.framed",
     "GrpcUser": "users.grpc.user",
     "Ledger": "workloads.ledger.ledger",
-    "Load": "load.scheduling.declaration",
+    "Load": "load.declaration",
     "Metric": "load.metrics",
     "group": "load.metrics",
     "user_number": "load.numbering.functions",
@@ -222,7 +222,7 @@ _HOMES = {
     "Operation": "records.histories.operations",
     "NotDone": "targets.stores.store",
     "RaftKvUser": "users.kv.raft",
-    "RateShape": "load.timing.rate_shape",
+    "RateShape": "load.rate_shape",
     "Reply": "users.framed",
     "JsonRpcUser": "users.rpc.json_rpc",
     "MsgpackRpcUser": "users.rpc.msgpack_rpc",

@@ -45,7 +45,10 @@ SKIP_REASONS_SHOWN = 5
 LONGEST_FIRST = (
     "running/test_run.py",
     "examples/",
+    "load/extension/",
+    "load/web/",
     "load/fleet/",
+    "load/observing/",
     "load/timing/",
     "documents/",
     "load/engine/",

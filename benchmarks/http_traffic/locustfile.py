@@ -14,7 +14,7 @@ from locust.runners import Runner
 _module, _, _name = os.environ["TRAFFIC_CLIENT"].partition(".")
 Client: Any = getattr(importlib.import_module(_module), _name)
 if os.environ["TRAFFIC_TIMED"] == "True":
-    from swarmproof.load.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
+    from swarmproof.fleet import extension  # noqa: F401  (adds --run-dir, which stores the histograms)
 TASK = os.environ["TRAFFIC_TASK"]
 if TASK == "ledger":
     from swarmproof import Ledger

@@ -15,7 +15,7 @@ from locust.env import Environment
 from locust.runners import Runner
 from locust.web import WebUI
 
-from swarmproof.load.fleet.processes.attached import COMMANDER
+from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.environment.parts import app_of, runner_of, web_ui_of
 
 IS_STOCK: Final = os.environ.get("WEB_PAGES_MODE") == "stock"

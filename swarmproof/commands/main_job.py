@@ -1,4 +1,4 @@
-"""The supervisor of the main job, which a plain `locust` command becomes (`swarmproof.load.fleet.startup.main_job`).
+"""The supervisor of the main job, which a plain `locust` command becomes (`load.extension.preparation.main_job`).
 
 python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
 """
@@ -39,8 +39,8 @@ def _supervise() -> None:
     # Imported here, where Ctrl-C is handled. None of them may import Locust, whose patches would stop the threads.
     from swarmproof.commands.options import RUNS
     from swarmproof.core.redaction import redact_data
-    from swarmproof.load.fleet.startup.launch import Launch
-    from swarmproof.load.fleet.startup.run_directory import unused_directory
+    from swarmproof.load.startup.launch import Launch
+    from swarmproof.load.startup.run_directory import unused_directory
     from swarmproof.report.text.printer import Printer
     from swarmproof.running.plan.main_job import Job, adjusted_plan
     from swarmproof.running.plan.schema import parse_plan

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.load.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.running.api.execution import OpenedPlan, is_several, open_plan
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in

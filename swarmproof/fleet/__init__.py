@@ -1,4 +1,4 @@
-"""The public path of `extension`, which records every run of plain Locust. The code is in `swarmproof.load.fleet`."""
+"""The public path of `extension`, which records every run of plain Locust. The code is in `swarmproof.load`."""
 
 from typing import Any
 

@@ -1,9 +1,9 @@
-"""The public path of `swarmproof.load.fleet.locust_with_records`."""
+"""The public path of `swarmproof.load.extension.locust_with_records`."""
 
 import sys
 
-from swarmproof.load.fleet import locust_with_records as _implementation
-from swarmproof.load.fleet.locust_with_records import *  # noqa: F403  (for editors and type checkers)
+from swarmproof.load.extension import locust_with_records as _implementation
+from swarmproof.load.extension.locust_with_records import *  # noqa: F403  (for editors and type checkers)
 
 if __name__ == "__main__":
     _implementation.main()

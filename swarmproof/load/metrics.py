@@ -18,7 +18,7 @@ import numpy as np
 from gevent import GreenletExit, getcurrent
 from locust.exception import InterruptTaskSet, StopTest, StopUser
 
-from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, and records every test)
+from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.locust_adapter.http_clients.caught_responses import note_marked_failures
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.task_starts import lateness_ns

@@ -32,8 +32,7 @@ from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
-from swarmproof.load.fleet import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
-from swarmproof.load.fleet.observing.user_census import note_end
+from swarmproof.load.extension import attachment  # noqa: F401  (so that plain `locust` records and checks these users)
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.stop_requests import report_stop_test
 from swarmproof.load.locust_adapter.users import (
@@ -46,6 +45,7 @@ from swarmproof.load.locust_adapter.users import (
     state_of,
 )
 from swarmproof.load.locust_adapter.visits.slots import slot_of
+from swarmproof.load.observing.user_census import note_end
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.own_options import own_option
 from swarmproof.load.recording.failures import ConnectFailed
@@ -83,7 +83,7 @@ class ProtocolUser(User):
     follows_rate: ClassVar[bool] = True
     #: Whether `--rate` can count this class's requests; see `swarmproof.records.loads.resolution`.
     _schedules_requests: ClassVar[bool] = True
-    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.load.fleet.conclusion.claims`.
+    #: Whether plain `locust` gives a verdict on these users; see `swarmproof.load.extension.conclusion.claims`.
     _checks_replies: ClassVar[bool] = True
     #: The URL schemes that `host` may have.
     schemes: ClassVar[tuple[str, ...]] = ("tcp",)

@@ -6,7 +6,7 @@ successful request, that decorator's `try` block is written out, which costs not
 of the script nor an error that is raised for the script.
 
 The recorder, or the code that classifies exceptions, may be what has failed. So this path uses neither, and touches no
-object of the script. `load.fleet.processes.error_reports` takes the errors to the run directory.
+object of the script. `load.extension.processes.error_reports` takes the errors to the run directory.
 """
 
 import functools

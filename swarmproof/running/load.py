@@ -4,7 +4,7 @@ import socket
 from collections.abc import Sequence
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.jobs import STATED_TCP_VARIABLE
+from swarmproof.load.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.protocols.default_schemes import SCHEME_OF_SCENARIO
 from swarmproof.protocols.host_forms import with_scheme
 from swarmproof.records.run.traffic import is_loopback_host

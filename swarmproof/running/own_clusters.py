@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.running.launcher.locust_process import Load, LocustFleet
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.load_hosts import environment_for

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.records.run.invocation import Invocation, Way
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.schema import Plan

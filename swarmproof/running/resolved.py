@@ -15,9 +15,9 @@ from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import ScheduledFault, build_schedule
 from swarmproof.judge.checks.performance.selectable import Selectable
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.load.fleet.startup.arguments import Question
-from swarmproof.load.fleet.startup.launch import Launch
-from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.startup.arguments import Question
+from swarmproof.load.startup.launch import Launch
+from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve

@@ -22,7 +22,7 @@ from swarmproof.faults.scheduling.probe_history import SupervisorHistory
 from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.judge.outages.deadline import Deadline, recovery_deadline
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.phases import CurrentPhase
 from swarmproof.records.run.run_info import EvidenceBounds, RunInfo

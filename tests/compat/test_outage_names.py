@@ -8,12 +8,12 @@ import pytest
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.outages import costs
 from swarmproof.judge.outages.impact import impacts_of
-from swarmproof.load.fleet.monitoring.live_run import Live
+from swarmproof.load.web.live_run import Live
 from tests.judge.outages import test_exact_figures as history
 from tests.judge.outages import test_whole_seconds as seconds
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_outages import HISTORY, MS, START, kill
-from tests.load.fleet.web.test_view import extension_of
+from tests.load.web.test_view import extension_of
 
 
 def test_moments_and_whole_seconds() -> None:

@@ -20,7 +20,7 @@ from swarmproof.search.capacity.step import Step
 from swarmproof.systems.redis.safety import Withheld, reserve_memory
 from swarmproof.users.kv.reading import Reading
 from swarmproof.workloads.ledger.read_trace import Trace
-from tests.load.fleet.web.guarded_ui import listens
+from tests.load.web.guarded_ui import listens
 from tests.support.components import require
 from tests.support.processes import wait_until
 

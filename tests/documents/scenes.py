@@ -596,11 +596,11 @@ ELSEWHERE = {
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
-    "tests/load/fleet/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
+    "tests/load/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
     "SWARMPROOF_WEB_PASSWORD='a good one' locust -f locustfiles/envelope.py --web-login --web-base-path /load": "in a "
-    "browser: tests/load/fleet/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
-    "locust --headless -u 20": "tests/load/fleet/startup/test_main_job.py",
-    "locust": "tests/load/fleet/startup/test_main_job.py",
+    "browser: tests/load/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
+    "locust --headless -u 20": "tests/load/extension/preparation/test_main_job.py",
+    "locust": "tests/load/extension/preparation/test_main_job.py",
     **dict.fromkeys(
         (
             "swarmproof run plan.toml --expect-workers 4 --master-bind-host 10.0.0.5",
@@ -608,8 +608,8 @@ ELSEWHERE = {
         ),
         "tests/load/fleet/joining/test_runs.py",
     ),
-    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/fleet/startup/test_main_job.py",
-    "locust --worker": "tests/load/fleet/startup/test_main_job.py",
+    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/extension/preparation/test_main_job.py",
+    "locust --worker": "tests/load/extension/preparation/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",
     "cd lines && swarmproof run plan.toml": "tests/commands/new/test_written.py::test_the_tests_that_it_writes_pass",
 }

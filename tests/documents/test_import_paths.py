@@ -29,7 +29,7 @@ def aliases_in(text: str) -> set[str]:
 
 
 def test_the_manual_teaches_only_real_modules() -> None:
-    assert aliases_in("from swarmproof.fleet import attachment, extension") == {"swarmproof.fleet.attachment"}
+    assert aliases_in("from swarmproof.fleet import commander, extension") == {"swarmproof.fleet.commander"}
     assert {page.name: found for page in DOCUMENTS if (found := aliases_in(page.read_text("utf-8")))} == {}
     assert all(map(is_file, PUBLIC_PATHS))
 
@@ -48,8 +48,8 @@ else:
     assert swarmproof.stores.systems is swarmproof.targets.stores.systems
 from swarmproof.fleet import extension, locust_with_records
 import swarmproof.redaction, swarmproof.stores.store
-assert extension is swarmproof.load.fleet.extension
-assert locust_with_records is swarmproof.load.fleet.locust_with_records
+assert extension is swarmproof.load.extension.always_record
+assert locust_with_records is swarmproof.load.extension.locust_with_records
 assert swarmproof.redaction is swarmproof.core.redaction
 assert swarmproof.stores.store is swarmproof.targets.stores.store
 """

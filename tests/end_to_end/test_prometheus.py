@@ -20,7 +20,7 @@ from tests.support.processes import Process, ServerProcess, wait_until
 # Users that do a known number of toggles and then stay: their metrics settle while they can still be scraped.
 COUNTED = """\
 from locust import constant, task
-from swarmproof.load.fleet import extension
+from swarmproof.load.extension import always_record
 from users import f00d_report
 from swarmproof.users.f00d.user import F00DUser
 class Counted(F00DUser):

@@ -30,7 +30,7 @@ server.serve_forever()
 """
 USER = """
 import gevent, locust
-import swarmproof.load.fleet.extension
+import swarmproof.load.extension.always_record
 from locust.clients import HttpSession
 
 block = gevent.monkey.get_original("time", "sleep")

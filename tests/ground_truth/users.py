@@ -7,7 +7,7 @@ from typing import Any
 import locust
 
 import swarmproof
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 from swarmproof.targets.stores.store import Node
 
 ACCOUNTS = ("a", "b", "c", "d")

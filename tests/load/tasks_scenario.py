@@ -6,7 +6,7 @@ from typing import Any
 from locust import TaskSet, constant, events, task
 from locust.env import Environment
 
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
 
 RAN: dict[str, int] = {}

@@ -26,7 +26,7 @@ from swarmproof.report.topics.metrics import metric_series, metric_table
 
 @pytest.fixture
 def api(monkeypatch: pytest.MonkeyPatch) -> Any:
-    from swarmproof.load.fleet.conclusion import claims
+    from swarmproof.load.extension.conclusion import claims
 
     monkeypatch.setattr(claims, "records_every_test", claims.records_every_test)  # the import sets it
     monkeypatch.setattr(recorder, "metrics", MetricRecorder())

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from swarmproof.load.fleet.measuring.invocation import server_commands
+from swarmproof.load.extension.output.invocation import server_commands
 from swarmproof.running.launcher.scenarios import find_scenario, scenario_names
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.load.fleet.measuring.generator_health import Health
-from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.measuring.generator_health import Health
+from swarmproof.load.monitoring.metrics import RunCollector
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.violations import PAYLOAD, ViolationLog

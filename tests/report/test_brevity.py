@@ -11,7 +11,7 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import Verdict
-from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
+from swarmproof.load.startup.script_output import MARK, ScriptOutput
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.writers import Writer
 from swarmproof.records.measurements.evidence import Evidence

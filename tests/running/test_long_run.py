@@ -225,7 +225,7 @@ def test_a_second_signal_does_not_wait(start, tmp_path, *, command, first, secon
 #: The worker acts as a remote one, ends with 40 MiB to send, and reaches the master through a relay of 3 MB/s.
 BACKLOG = """
 import gevent, socket
-from swarmproof.load.fleet.processes import worker
+from swarmproof.load.extension.processes import worker
 from swarmproof.records import step_progress
 from swarmproof.records.recorder import recorder
 
@@ -272,7 +272,7 @@ def test_a_remote_worker_delivers_its_backlog_over_a_slow_link(start, tmp_path) 
 @pytest.mark.parametrize("command", [(*RUN, "--workers", "1"), HEADLESS], ids=["workers", "locust"])
 def test_a_history_that_will_not_fit_into_memory_is_announced_once(start, tmp_path, command) -> None:
     script = """
-from swarmproof.load.fleet.monitoring import memory_forecast
+from swarmproof.load.monitoring import memory_forecast
 memory_forecast.LOOK_EVERY_S, memory_forecast.available_bytes = 0.5, lambda: 10**8
 """
     process = start(*command, "-t", "1000h", script=script)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.load.fleet.startup.plan_options import why_unrecognized
+from swarmproof.load.startup.plan_options import why_unrecognized
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, RUN_JSON, RunDirectory
 from swarmproof.running.launcher.last_words import last_words

@@ -222,7 +222,7 @@ FEATURES = {
         "end_to_end/test_conclusions.py::test_every_output_shows_what_the_server_did[through_run_plan-ledger-unknown]",
     ),
     "thresholds, script metrics": both(
-        "load/fleet/observing/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
+        "load/observing/test_script_metrics.py::test_figures_and_thresholds_agree_with_the_script[HttpUser-2]"
     ),
     "limits on redirected requests": (
         "judge/limits/test_redirected_runs.py::test_usual_redirects_leave_limits_decided",

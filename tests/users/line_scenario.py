@@ -5,7 +5,7 @@
 
 from locust import task
 
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 from swarmproof.users.framed import FramedUser, Reply
 
 

@@ -21,7 +21,7 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
 
 from swarmproof.load import options
-from swarmproof.load.fleet.processes.attached import COMMANDER
+from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.own_options import is_planned
 from swarmproof.load.web_guard.origins import guarded
 from swarmproof.records.measurements.performance_report import (

@@ -22,7 +22,7 @@ from locust.env import Environment
 from swarmproof.core.process_identity import identify
 from swarmproof.core.redaction import redact
 from swarmproof.load import options
-from swarmproof.load.fleet.processes.attached import COMMANDER
+from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener

@@ -27,7 +27,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
 from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
-from swarmproof.load.fleet import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
+from swarmproof.load.extension import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.locust_adapter.task_starts import add_wait, note_request, note_request_end
 from swarmproof.load.locust_adapter.visits.leftovers import close_after_visit
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError

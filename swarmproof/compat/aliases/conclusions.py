@@ -46,8 +46,8 @@ def judge_and_report(
 
 
 def read_and_judge(environment: Environment, run: RunDirectory, *, is_audited: bool = False) -> Any:
-    from swarmproof.load.fleet.conclusion.verdict import conclude_in_child
-    from swarmproof.load.fleet.final_reading.stores import read_back
+    from swarmproof.load.extension.conclusion.verdict import conclude_in_child
+    from swarmproof.load.final_reading.stores import read_back
 
     reads = read_back(environment, run)
     if not reads and not is_audited:

@@ -1,4 +1,4 @@
-"""The released entry points of the programs that `swarmproof.load.fleet.locust_with_records` has replaced,
+"""The released entry points of the programs that `swarmproof.load.extension.locust_with_records` has replaced,
 and the function with which they reported an internal error."""
 
 import json
@@ -7,16 +7,16 @@ import sys
 from pathlib import Path
 from types import TracebackType
 
-from swarmproof.load.fleet.locust_with_records import prepare_planned_job, run_planned
-from swarmproof.load.fleet.observing.script_exceptions import place_of
-from swarmproof.load.fleet.startup.arguments import Question
-from swarmproof.load.fleet.startup.inspection import inspect_and_exit
-from swarmproof.load.fleet.startup.jobs import InspectJob, LoadJob, PlanContext, ReadJob, RolesJob
-from swarmproof.load.fleet.startup.settings import Settings
+from swarmproof.load.extension.locust_with_records import prepare_planned_job, run_planned
+from swarmproof.load.extension.preparation.inspection import inspect_and_exit
+from swarmproof.load.observing.script_exceptions import place_of
+from swarmproof.load.startup.arguments import Question
+from swarmproof.load.startup.jobs import InspectJob, LoadJob, PlanContext, ReadJob, RolesJob
+from swarmproof.load.startup.settings import Settings
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 
-PLANNED_LOCUST = USERS_ROLES = FINAL_READS = "swarmproof.load.fleet.locust_with_records"
+PLANNED_LOCUST = USERS_ROLES = FINAL_READS = "swarmproof.load.extension.locust_with_records"
 
 
 def _context(text: str) -> PlanContext:

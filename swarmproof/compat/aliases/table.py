@@ -75,37 +75,35 @@ NAMES: Final[dict[str, Renamed]] = {
         "BitFlip DEFAULT_CUT_BYTES FLIP_AT_SHARE LogTruncate MAX_CUT_BYTES REFUSED_WITHIN_S SAVED_SUFFIX "
         "SETTLED_AFTER_S read_cut_bytes",
     ),
-    "load.fleet.conclusion.thresholds": _in(
-        "compat.aliases.conclusions", "REQUESTS conclude decide_last lines logger tell"
-    ),
-    "load.fleet.extension": {"logger": "load.fleet.attachment"},
-    "load.fleet.conclusion.verdict": {"read_and_judge": "compat.aliases.conclusions"},
+    "load.startup.thresholds": _in("compat.aliases.conclusions", "REQUESTS conclude decide_last lines logger tell"),
+    "load.extension.always_record": {"logger": "load.extension.attachment"},
+    "load.extension.conclusion.verdict": {"read_and_judge": "compat.aliases.conclusions"},
     "report.result": _in("compat.aliases.conclusions", "threshold_verdict"),
     "report.text.lines": _in("compat.aliases.conclusions", "closing_lines verdict_line"),
     "report.outcome": _in("compat.aliases.conclusions", "judge_and_report report_run"),
-    "load.fleet.conclusion.summary": {
+    "load.extension.conclusion.summary": {
         "format_duration": "report.numbers:duration",
-        "stream_of": "load.fleet.conclusion.verdict",
+        "stream_of": "load.extension.conclusion.verdict",
     },
-    "load.fleet.measuring.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
+    "load.measuring.generator_health": {"LAG_LIMIT_S": ":LAGGED_S"},
     "load.fleet.distributed.last_reports": {
         "hear_out": ":wait_for_last_reports",
         **_in("records.step_progress:STALL_S", "AFTER_STOP_WITHIN_S WITHIN_S"),
     },
     "load.engine.descriptors": {"raise_descriptor_limit": "core.open_files"},
-    "load.fleet.measuring.load_info": {"errors_of": "report.topics.failures"},
-    "load.fleet.observing.script_exceptions": {"observe_internal_error": _PROGRAMS},
+    "load.extension.output.load_info": {"errors_of": "report.topics.failures"},
+    "load.observing.script_exceptions": {"observe_internal_error": _PROGRAMS},
     "load.fleet.distributed.lost_workers": {"Roll": ":LostWorkers"},
-    "load.fleet.monitoring.metrics": {
+    "load.monitoring.metrics": {
         "MetricsDoor": ":MetricsServer",
-        "add_options": "load.fleet.monitoring.metrics_options",
+        "add_options": "load.monitoring.metrics_options",
     },
-    "load.fleet.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
-    "load.fleet.monitoring.live_run": {"Second": "compat.aliases.outages"},
-    "load.fleet.measuring.redacted_output": {"StartForm": "load.fleet.web.form_values:StartForm"},
-    "load.fleet.web.view": {
+    "load.extension.processes.base": _in("load.fleet.distributed.record_transfer", "HELLO REPORT_KEY RESEND"),
+    "load.web.live_run": {"Second": "compat.aliases.outages"},
+    "load.extension.output.redacted_output": {"StartForm": "load.web.form_values:StartForm"},
+    "load.web.view": {
         "WORKERS_LAG_S": "records.run.progress",
-        "MAX_POINTS": "load.fleet.monitoring.live_charts",
+        "MAX_POINTS": "load.web.live_charts",
     },
     "judge.checks.availability.faults": {"DEADLY": "records.run.faults"},
     "judge.checks.availability.liveness": {
@@ -126,19 +124,19 @@ NAMES: Final[dict[str, Renamed]] = {
         "COMPLETION_BUFFER_BYTES": "records.storage.streams",
         "MAX_LINE_BYTES": "records.storage.json_maps",
     },
-    "load.fleet.startup.settings": {
+    "load.startup.settings": {
         "OWN": ":USER_SCRIPT",
         "MISTAKE": ":ERROR_PREFIX",
         "prepare": _PROGRAMS,
         "main": f"{_PROGRAMS}:load_main",
     },
-    "load.fleet.startup.locustfile": {
-        "Told": "load.fleet.startup.jobs:PlanContext",
+    "load.extension.preparation.locustfile": {
+        "Told": "load.startup.jobs:PlanContext",
         "suit": ":apply_plan",
-        **_in("load.fleet.startup.plan_options", "OF_OUR_USERS UNRECOGNIZED why_unrecognized"),
+        **_in("load.startup.plan_options", "OF_OUR_USERS UNRECOGNIZED why_unrecognized"),
     },
-    "load.fleet.startup.node_roles": {"main": f"{_PROGRAMS}:roles_main"},
-    "load.fleet.final_reading.stores": {"main": f"{_PROGRAMS}:read_main", "ANSWER_SUFFIX": "records.run.read_protocol"},
+    "load.extension.preparation.node_roles": {"main": f"{_PROGRAMS}:roles_main"},
+    "load.final_reading.stores": {"main": f"{_PROGRAMS}:read_main", "ANSWER_SUFFIX": "records.run.read_protocol"},
     "running.launcher.argument_check": {"main": f"{_PROGRAMS}:inspect_main"},
     "running.launcher.locust_process": _in(_PROGRAMS, "FINAL_READS PLANNED_LOCUST USERS_ROLES"),
     "judge.checks.performance.evidence": {"hidden_wait": _ADAPTERS},
@@ -165,7 +163,7 @@ NAMES: Final[dict[str, Renamed]] = {
         "healed_marker": ":task_file",
         **_in("records.run.invariants", "HELD INVARIANTS UNDECIDED VIOLATED"),
     },
-    "load.fleet.final_reading.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
+    "load.final_reading.phase": {"AUDITORS": ":READERS", "Audit": ":FinalReadPhase", "Auditor": ":FinalReader"},
     "workloads.invariants.invariant": {"InvariantAuditor": ":InvariantFinalReader"},
     "workloads.ledger.readers.read_pages": _in("compat.aliases.ledger_texts", "next_page_hint"),
     "workloads.ledger.readers.read_writes": _in("compat.aliases.ledger_writes", "writes_of"),
@@ -307,7 +305,7 @@ _TURNS: Final = {"exchange": "connection", "places": "slots"}
 #: Members of a class that programs read, set or call.
 ATTRIBUTES: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Injection": {**_BOARD, "links_board": "required_links"}},
-    "load.fleet.final_reading.phase": {"FinalReader": {"audit": "phase"}},
+    "load.final_reading.phase": {"FinalReader": {"audit": "phase"}},
     "judge.run_events": {"RunEvents": {"appends": "packed"}},
     "judge.history": {"History": _HISTORY},
     "judge.order.lineage": {"Lineage": {"add_nodes": "add_versions", "node_key": "version_key"}},
@@ -328,8 +326,8 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
     "judge.read_back": {"ReadBack": {"qualify": "qualify"}},
     "judge.case": {"Case": {"late_replicas": "late_replicas"}},
     "judge.counterexamples.proof": {"Proof": {"contradict": "contradict"}},
-    "load.fleet.startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},
-    "load.fleet.monitoring.live_run": {"Live": {"seconds": "live_seconds"}},
+    "load.startup.jobs": {"PlanContext": {"from_text": "context_from_text"}},
+    "load.web.live_run": {"Live": {"seconds": "live_seconds"}},
     "users.http.messages.urls": {"Base": {"below": "place_below"}},
     "users.websocket.rpc_engine": {"WebSocketRpcFastPath": {"forget": "forget_forms"}},
 }
@@ -343,7 +341,7 @@ ADAPTED: Final[dict[str, Renamed]] = {
 #: Members of a class that subclasses define.
 OVERRIDABLE: Final[dict[str, dict[str, Renamed]]] = {
     "faults.fault": {"Fault": {"begin": "inject", "strike": "inject_one", "heals_from_strike": "heals_from_injection"}},
-    "load.fleet.measuring.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
+    "load.measuring.user_records": {"Loading": {"reckon": "tick", "hand_on": "flush"}},
     "load.connections.session": {"Session": {"judge": "error_source"}},
     "targets.store_connection": {"StoreConnection": {"status": "node_status"}},
     "load.user": {"ProtocolUser": {"exchange_class": "engine_connection_class"}},
@@ -359,12 +357,12 @@ ARGUMENTS: Final[dict[str, dict[str, Renamed]]] = {
     "faults.kinds.sequences": {"wait_until_back": _STRIKE},
     "faults.preconditions": {"check_live": _BOARD},
     "running.building": {"build_targets": {"around": "context"}},
-    "load.fleet.final_reading.phase": {"FinalReader.__init__": {"audit": "phase"}},
+    "load.final_reading.phase": {"FinalReader.__init__": {"audit": "phase"}},
     "workloads.invariants.invariant": {"InvariantFinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.readers.reading": {"LedgerFinalReader.__init__": {"audit": "phase"}},
     "workloads.ledger.readers.proof": {"Proof.__init__": {"audit": "phase"}},
-    "load.fleet.startup.locustfile": {"apply_plan": {"told": "context"}},
-    "load.fleet.startup.settings": {"Settings.__init__": {"whose": "source"}},
+    "load.extension.preparation.locustfile": {"apply_plan": {"told": "context"}},
+    "load.startup.settings": {"Settings.__init__": {"whose": "source"}},
     "judge.run_events": {"RunEvents.__init__": {"appends": "packed"}},
     "judge.history": {"History.__init__": _HISTORY},
     "judge.order.lineage": {"Lineage.__init__": {"node_key": "version_key"}},

@@ -14,8 +14,8 @@ import gevent.socket
 from gevent.queue import Empty, SimpleQueue
 
 from swarmproof.core.portable import system
-from swarmproof.load.fleet.startup.host_table import is_placeholder
 from swarmproof.load.locust_adapter.connections.missing_ipv6 import is_lack_of_ipv6, no_ipv6
+from swarmproof.load.startup.host_table import is_placeholder
 
 # How long an address is tried before the next one is, too (RFC 8305, section 5).
 NEXT_ADDRESS_AFTER_S: Final = 0.25

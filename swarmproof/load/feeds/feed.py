@@ -24,15 +24,15 @@ from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction.names import is_secret_column
 from swarmproof.core.redaction.shared_logins import remember_login
+from swarmproof.load.control.environment_state import USED_UP_FEEDS
 from swarmproof.load.feeds.errors import FeedError, FeedUsedUp
 from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
-from swarmproof.load.fleet.environment_state import USED_UP_FEEDS
 from swarmproof.load.fleet.joining.channel import secure_channel
-from swarmproof.load.fleet.setups.registry import SETUPS, Setup, SetupError
-from swarmproof.load.fleet.setups.values import decode, hide_secrets
-from swarmproof.load.fleet.startup.used_files import FEED_FILES
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
+from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
+from swarmproof.load.setups.values import decode, hide_secrets
+from swarmproof.load.startup.used_files import FEED_FILES
 from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
 from swarmproof.records.tracking.user_life import note_row

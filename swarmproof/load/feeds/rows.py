@@ -18,9 +18,9 @@ from swarmproof.load.feeds.encodings import bounded_lines, open_text, undecodabl
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.stray_rows import StrayRows
 from swarmproof.load.feeds.tables import read_table
-from swarmproof.load.fleet.setups.values import encode
-from swarmproof.load.fleet.startup.script_output import announce_warning
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.setups.values import encode
+from swarmproof.load.startup.script_output import announce_warning
 from swarmproof.records.storage.values import LimitError, read_json
 
 logger = logging.getLogger(__name__)

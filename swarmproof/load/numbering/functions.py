@@ -11,7 +11,7 @@ from locust import events
 from locust.env import Environment
 from locust.runners import MasterRunner, WorkerRunner
 
-from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, and records every test)
+from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, and records every test)
 from swarmproof.load.locust_adapter.task_starts import follow_iterations
 from swarmproof.load.numbering.sources import Counters, RemoteCounters
 from swarmproof.records.tracking.greenlet_state import greenlet_state

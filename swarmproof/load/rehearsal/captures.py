@@ -8,7 +8,7 @@ from typing import Any, Final
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.load.connections.transport import NOT_TLS_REASONS
-from swarmproof.load.fleet.observing.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.observing.exchanges import DETAILED_CHARS, RawExchange
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.records.examples.exchange import (
     LINE_CHARS,

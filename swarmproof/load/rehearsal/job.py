@@ -6,10 +6,7 @@ import gevent
 from locust import events
 from locust.env import Environment
 
-from swarmproof.load.fleet.environment_state import SCHEDULER
-from swarmproof.load.fleet.observing.script_source import is_script_function
-from swarmproof.load.fleet.processes.attached import COMMANDER
-from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.load.control.environment_state import COMMANDER, SCHEDULER
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
@@ -18,6 +15,7 @@ from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
 from swarmproof.load.locust_adapter.runtime.sleeps import intercept_sleeps
 from swarmproof.load.locust_adapter.task_walk import dispatch_no_users, walk_task_sets
+from swarmproof.load.observing.script_source import is_script_function
 from swarmproof.load.own_options import own_name
 from swarmproof.load.rehearsal.console import DebuggerConsole
 from swarmproof.load.rehearsal.hooks import Rehearsal
@@ -25,6 +23,7 @@ from swarmproof.load.rehearsal.journal import Journal
 from swarmproof.load.rehearsal.sleeps import ScriptSleeps
 from swarmproof.load.rehearsal.time_limit import TimeLimits
 from swarmproof.load.rehearsal.users import rehearse_users
+from swarmproof.load.startup.jobs import TryJob
 from swarmproof.records.examples.steps import Finished, write_entry
 
 #: The values of swarmproof's options that make a user send one request at a time.

@@ -18,11 +18,11 @@ from gevent import get_hub, getcurrent
 
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
-from swarmproof.load.fleet.observing.exchanges import DETAILED_CHARS, RawExchange
-from swarmproof.load.fleet.observing.observers import is_observing
-from swarmproof.load.fleet.observing.script_exceptions import is_users, place_of
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
+from swarmproof.load.observing.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.observing.observers import is_observing
+from swarmproof.load.observing.script_exceptions import is_users, place_of
 from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.load.rehearsal.captures import Capture, Traffic
 from swarmproof.load.rehearsal.logins import Logins

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Final
 
-from swarmproof.load.fleet.observing.script_exceptions import is_users
 from swarmproof.load.locust_adapter.task_walk import BRIEF_WAIT_S
+from swarmproof.load.observing.script_exceptions import is_users
 from swarmproof.load.rehearsal.journal import Journal
 from swarmproof.load.rehearsal.time_limit import TimeLimits
 from swarmproof.records.examples.steps import Alive, write_entry

@@ -11,7 +11,7 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.portable import system
-from swarmproof.load.fleet.observing.script_exceptions import is_users
+from swarmproof.load.observing.script_exceptions import is_users
 from swarmproof.load.rehearsal.hooks import Rehearsal
 
 _POLL_S: Final = 0.1

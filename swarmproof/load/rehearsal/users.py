@@ -28,18 +28,18 @@ from locust.env import Environment
 from locust.exception import StopTest, StopUser
 
 from swarmproof.load.feeds.errors import FeedUsedUp
-from swarmproof.load.fleet.load_control.profiles import profile_of
-from swarmproof.load.fleet.observing.pending_checks import has_pending_check
-from swarmproof.load.fleet.observing.script_exceptions import is_ours, is_users, place_of
-from swarmproof.load.fleet.startup.jobs import TryJob
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
 from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.load.locust_adapter.visits.slots import VisitOver
+from swarmproof.load.observing.pending_checks import has_pending_check
+from swarmproof.load.observing.script_exceptions import is_ours, is_users, place_of
 from swarmproof.load.rehearsal.journal import Journal, OpenStep, is_synchronizing, script_lines
 from swarmproof.load.rehearsal.time_limit import Overdue, TimeLimits
+from swarmproof.load.startup.jobs import TryJob
+from swarmproof.load.startup.profiles import profile_of
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.tracking.redirect_hops import FOLLOWING

@@ -14,9 +14,7 @@ from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRu
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.fleet.environment_state import SCHEDULER
-from swarmproof.load.fleet.load_control.profiles import checked_profile, profile_of
-from swarmproof.load.fleet.processes.attached import COMMANDER
+from swarmproof.load.control.environment_state import COMMANDER, SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.membership.dispatch import around_start, dispatch_only
@@ -33,6 +31,7 @@ from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.participant import Participant, Statuses
 from swarmproof.load.scheduling.rates import RequestRate
 from swarmproof.load.scheduling.spikes import Spikes
+from swarmproof.load.startup.profiles import checked_profile, profile_of
 from swarmproof.load.timing.open_load import check_options
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.outcome import Ending, GroupOutcome

@@ -14,7 +14,7 @@ import gevent
 from gevent import getcurrent
 
 from swarmproof.load import options
-from swarmproof.load.fleet.environment_state import SCHEDULER
+from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.task_starts import (
     add_wait,
     lateness_ns,

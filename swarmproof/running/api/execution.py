@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.details import ask_for_details
 from swarmproof.faults.scheduling.schedule import FaultMistake
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.plan.built_in import MAIN_PLAN, built_in_plans, plan_files
 from swarmproof.running.plan.errors import PlanError

@@ -15,9 +15,8 @@ from swarmproof.core.portable import system
 from swarmproof.core.redaction import remember_secret
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.core.redaction.options import remember_secret_flags
-from swarmproof.load.fleet.startup.arguments import Answer, LocustfileInfo, Question
-from swarmproof.load.fleet.startup.inspection import IMPORT_WITHIN_S
-from swarmproof.load.fleet.startup.jobs import LOCUST_PROGRAM, InspectJob, job_environment
+from swarmproof.load.startup.arguments import Answer, LocustfileInfo, Question
+from swarmproof.load.startup.jobs import IMPORT_WITHIN_S, LOCUST_PROGRAM, InspectJob, job_environment
 from swarmproof.running.launcher.known_locustfiles import remember_info
 from swarmproof.running.launcher.last_words import last_words, why_not_loaded
 from swarmproof.targets.runtime.errors import TargetError

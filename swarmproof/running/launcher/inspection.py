@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo, Question
+from swarmproof.load.startup.arguments import LocustfileInfo, Question
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.known_locustfiles import known_info
 from swarmproof.running.launcher.scenarios import is_built_in

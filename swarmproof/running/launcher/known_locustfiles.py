@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.arguments import LocustfileInfo
 
 _inspected: dict[frozenset[tuple[Path, int]], tuple[Mapping[str, str] | None, LocustfileInfo]] = {}
 

@@ -1,6 +1,6 @@
 """Starts Locust as processes: one standalone, or a master and its workers, headless or with the web UI.
 
-They listen on loopback by default. Each is `swarmproof.load.fleet.locust_with_records` with a job.
+They listen on loopback by default. Each is `swarmproof.load.extension.locust_with_records` with a job.
 """
 
 import argparse
@@ -24,8 +24,10 @@ from swarmproof.load.fleet.distributed.loopback_targets import ADVICE, is_loopba
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.files import words_in
 from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
-from swarmproof.load.fleet.startup import host_table
-from swarmproof.load.fleet.startup.jobs import (
+from swarmproof.load.locust_adapter.runtime import optimizations
+from swarmproof.load.own_options import PREFIX
+from swarmproof.load.startup import host_table
+from swarmproof.load.startup.jobs import (
     LOCUST_PROGRAM,
     Job,
     LoadJob,
@@ -34,12 +36,10 @@ from swarmproof.load.fleet.startup.jobs import (
     RolesJob,
     job_environment,
 )
-from swarmproof.load.fleet.startup.launch import EVERY_INTERFACE, Launch
-from swarmproof.load.fleet.startup.plan_options import goes_to_swarmproof, pack
-from swarmproof.load.fleet.startup.script_output import MARK, ScriptOutput
-from swarmproof.load.fleet.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
-from swarmproof.load.locust_adapter.runtime import optimizations
-from swarmproof.load.own_options import PREFIX
+from swarmproof.load.startup.launch import EVERY_INTERFACE, Launch
+from swarmproof.load.startup.plan_options import goes_to_swarmproof, pack
+from swarmproof.load.startup.script_output import MARK, ScriptOutput
+from swarmproof.load.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run.run_info import read_run_info

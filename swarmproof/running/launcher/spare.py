@@ -40,7 +40,7 @@ def start_spare() -> None:
     with contextlib.suppress(OSError):
         inherited, command = (
             _inherited(),
-            own_program("swarmproof.load.fleet.locust_with_records", "--swarmproof-spare"),
+            own_program("swarmproof.load.extension.locust_with_records", "--swarmproof-spare"),
         )
         env = {**os.environ, **own_environment()}
         tree = start_under_keeper(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, env=env)

@@ -23,7 +23,7 @@ from swarmproof.load.fleet.joining.download import connection_to
 from swarmproof.load.fleet.joining.messages import MASTER_VARIABLE, Files, Offer
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import digest_of
-from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
+from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
 from swarmproof.records.plain_text import printable
 from swarmproof.running.launcher.worker_folder import private_folder, remove_abandoned_folders
 from swarmproof.targets.runtime.ending import Terminated, handling, terminating_signals

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.startup.plan_options import key_of
 from swarmproof.targets.stores.systems import SYSTEMS
 
 

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, ValidationInfo, field_validator, model_validator
 
 from swarmproof.core.cores import free_cores
-from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.loads.load import overridden
 from swarmproof.records.periods import parse_load_rate
 from swarmproof.targets.tables import STRICT, Duration, Environment, PathText

@@ -6,8 +6,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from swarmproof.load.fleet.startup.plan_options import key_of
-from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO
+from swarmproof.load.startup.plan_options import key_of
+from swarmproof.load.startup.used_files import MAIN_SCENARIO
 from swarmproof.protocols.host import BadHost, parse_host
 from swarmproof.running.plan.built_in import MAIN_PLAN
 from swarmproof.running.plan.errors import PlanError

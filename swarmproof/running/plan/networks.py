@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from swarmproof.faults.needs import needs_packets, needs_proxy
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.running.plan.aims import faults_on, target_name, with_links
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.outside import LOCAL_HOSTS, assigned_ports, load_addresses, remote_hosts

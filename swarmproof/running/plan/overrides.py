@@ -9,7 +9,7 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.judge.claims import known_claims
 from swarmproof.judge.limit_language.limits import ThresholdError, limit_table, split_limits
 from swarmproof.judge.observations.tolerances import parse_tolerance
-from swarmproof.load.fleet.startup.plan_options import read_options
+from swarmproof.load.startup.plan_options import read_options
 from swarmproof.records.periods import parse_duration_s, parse_load_rate
 from swarmproof.running.plan.errors import PlacedError, PlanError
 from swarmproof.running.plan.fault_table import FaultTable

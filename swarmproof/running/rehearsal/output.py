@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.core.portable import system
 from swarmproof.core.redaction.logs import are_logs_private
-from swarmproof.load.fleet.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput
+from swarmproof.load.startup.script_output import HOST_MARK, MARK, WARNING_MARK, ScriptOutput
 from swarmproof.records.examples.steps import Began, DebuggerOutput, Entry, Finished, Step, read_entry
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.report.text.printer import Printer

@@ -15,7 +15,7 @@ from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.judge.limit_language.limit_names import why_unmatched
 from swarmproof.judge.limit_language.limits import MEMORY, Limit
 from swarmproof.judge.limit_language.selectors import selector_of
-from swarmproof.load.fleet.startup.jobs import TryJob
+from swarmproof.load.startup.jobs import TryJob
 from swarmproof.records.examples.steps import Began, Step
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import FinalRead, RunInfo, write_run_info

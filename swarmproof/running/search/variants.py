@@ -17,7 +17,7 @@ from swarmproof.judge.kinds import UNFINISHED_TOLERANCE
 from swarmproof.judge.limit_language.limits import as_written, limit_table
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S, recovery_deadline
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MIN_CLOSING_S
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.records.loads.demand import active_periods, last_change_s
 from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import ends_before

@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from swarmproof.load.fleet.startup import host_table
+from swarmproof.load.startup import host_table
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import Absence
 from swarmproof.records.run.service_kinds import FAILED_HARNESS, UNHEALTHY_AT_END

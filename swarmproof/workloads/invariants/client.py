@@ -22,9 +22,9 @@ import requests
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.urls import without_tokens
-from swarmproof.load.fleet.observing.script_source import is_within
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
+from swarmproof.load.observing.script_source import is_within
 from swarmproof.records.tracking.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
 

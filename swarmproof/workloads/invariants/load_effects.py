@@ -19,12 +19,12 @@ from locust.exception import RPCError
 from locust.runners import MasterRunner, WorkerRunner
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.observing.observers import is_observing, observing
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.observing.observers import is_observing, observing
 from swarmproof.records.run.run_info import LoadEffects
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome

@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet import extension  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.locust_adapter.frames import is_rerun
 from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.durations import parse_duration_s

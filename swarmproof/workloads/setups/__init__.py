@@ -1,1 +1,1 @@
-"""Declares and calls `@setup` functions. `load.fleet.setups` decides when they run, and shares their values."""
+"""Declares and calls `@setup` functions. `load.setups` decides when they run, and shares their values."""

@@ -7,8 +7,8 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.core.redaction import remember_secret
-from swarmproof.load.fleet.measuring.generator_health import Health
-from swarmproof.load.fleet.monitoring.metrics import RunCollector
+from swarmproof.load.measuring.generator_health import Health
+from swarmproof.load.monitoring.metrics import RunCollector
 from swarmproof.protocols.websocket import WebSocketClient
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered

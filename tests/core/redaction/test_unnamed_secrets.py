@@ -16,8 +16,8 @@ from swarmproof.core.redaction import redact, redact_data
 from swarmproof.core.redaction.known import forget
 from swarmproof.core.redaction.options import remember_secret_flags
 from swarmproof.core.redaction.urls import without_tokens
-from swarmproof.load.fleet.setups.values import hide_secrets
 from swarmproof.load.locust_adapter.http_clients.diversions import destination_of
+from swarmproof.load.setups.values import hide_secrets
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.records.service.routes import route_of
 from tests.core.redaction.test_canaries import files_in

@@ -23,7 +23,7 @@ import time, uuid
 from pathlib import Path
 import locust
 from swarmproof.fleet import extension
-from swarmproof.load.fleet.processes import worker
+from swarmproof.load.extension.processes import worker
 
 worker.is_same_directory = lambda directory, token: False
 

@@ -73,7 +73,7 @@ _WITH_RESOURCE = _WITH_EDITS.format(
 )
 #: The worker does not find the run directory, as on another machine.
 _REMOTE = """
-import swarmproof.load.fleet.processes.worker as worker
+import swarmproof.load.extension.processes.worker as worker
 worker.is_same_directory = lambda *_: False
 """
 

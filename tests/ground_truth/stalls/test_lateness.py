@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.generator_stalls import Lateness
 from swarmproof.records.measurements.latency import LatencyLog

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import limit_table, split_limit
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.stall_discount import possible_timeouts
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.evidence import ERROR_REPLIES
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.latency import FAILED, LatencyLog

@@ -24,7 +24,7 @@ from requests.adapters import HTTPAdapter
 from urllib3 import Retry
 
 import swarmproof
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 from swarmproof.records.recorder import recorder
 
 ROUNDS = 4

@@ -10,7 +10,7 @@ from swarmproof.judge.checks.performance.measuring import measure
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.history import read_history
 from swarmproof.judge.limit_language.limits import Limit, ThresholdError, read_limit, split_limits
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.comparison.gate import read_change

@@ -3,7 +3,7 @@
 import pytest
 
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.running.search.capacity.goal import Goal

@@ -12,7 +12,7 @@ from swarmproof.judge.checks.performance.diverted_limits import Diverted
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.history import History
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.run.faults import FaultRecord

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from swarmproof.judge.limit_language.limits import parse
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.measurements.breakers import read_breakers
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.run_directory import RunDirectory

@@ -9,8 +9,8 @@ import pytest
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.kinds import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.incidents import Incident
-from swarmproof.load.fleet.observing.destinations import Destinations
-from swarmproof.load.fleet.observing.observers import observing
+from swarmproof.load.observing.destinations import Destinations
+from swarmproof.load.observing.observers import observing
 from swarmproof.records.measurements.evidence import CONNECTS, Evidence
 from tests.ground_truth.simulator.sketch import STOP, Sketch
 

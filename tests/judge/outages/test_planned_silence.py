@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge.checks.performance.thresholds import evaluate
 from swarmproof.judge.outages.ending import awaited
-from swarmproof.load.fleet.load_control.abort_thresholds import Watch
+from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import OK
 from tests.ground_truth.simulator.sketch import Sketch

@@ -1,6 +1,6 @@
 """What the adapter assumes of the installed Locust, observed through Locust's own behavior.
 
-Also see tests/load/test_tasks.py, tests/load/fleet/test_default_options.py and tests/running/test_locust_help.py.
+Also see tests/load/test_tasks.py, tests/load/extension/test_default_options.py and tests/running/test_locust_help.py.
 """
 
 import csv

@@ -4,7 +4,7 @@ import pytest
 from locust import User
 from locust.env import Environment
 
-from swarmproof.load.fleet.load_control.profiles import checked_profile
+from swarmproof.load.startup.profiles import checked_profile
 from swarmproof.records.loads.load import Load, LoadError
 
 

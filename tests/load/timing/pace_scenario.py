@@ -3,7 +3,7 @@
 import gevent
 from locust import TaskSet, constant, task
 
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 from swarmproof.users.envelope.user import EnvelopeUser
 
 

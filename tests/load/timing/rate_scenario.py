@@ -4,8 +4,8 @@ import os
 
 from locust import task
 
-from swarmproof.load.fleet import extension  # noqa: F401
-from swarmproof.load.timing.rate_shape import RateShape
+from swarmproof.load.extension import always_record  # noqa: F401
+from swarmproof.load.rate_shape import RateShape
 from swarmproof.users.envelope.user import EnvelopeUser
 
 

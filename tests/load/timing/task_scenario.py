@@ -8,7 +8,7 @@ from locust import FastHttpUser, HttpUser, SequentialTaskSet, TaskSet, User, con
 from locust.exception import StopUser
 
 import swarmproof
-from swarmproof.load.fleet import extension  # noqa: F401
+from swarmproof.load.extension import always_record  # noqa: F401
 
 QUERY = os.environ.get("TASK_QUERY", "")
 

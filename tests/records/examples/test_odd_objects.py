@@ -11,8 +11,8 @@ import pytest
 from locust.exception import CatchResponseError
 from requests import Request, Response
 
-from swarmproof.load.fleet.observing.exchanges import QuotedCredentials, RawExchange
-from swarmproof.load.fleet.observing.failure_examples import FailureExamples
+from swarmproof.load.observing.exchanges import QuotedCredentials, RawExchange
+from swarmproof.load.observing.failure_examples import FailureExamples
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import Place

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.load.fleet.distributed.record_transfer import Receiver, Shipper
-from swarmproof.load.fleet.startup.run_directory import mark
+from swarmproof.load.startup.run_directory import mark
 from swarmproof.protocols.host import Host
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import OperationLog

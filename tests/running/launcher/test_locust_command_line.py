@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.load.fleet.startup.script_output import MARK, MAX_BYTES, ScriptOutput
+from swarmproof.load.startup.script_output import MARK, MAX_BYTES, ScriptOutput
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON
 from swarmproof.report.contents import read_contents

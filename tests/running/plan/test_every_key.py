@@ -20,7 +20,7 @@ import swarmproof
 from swarmproof.commands import plans, search
 from swarmproof.core.details import wants_details
 from swarmproof.faults.catalogue import CATALOGUE
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.records.run.run_info import EvidenceBounds
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running import building

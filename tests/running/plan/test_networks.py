@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from swarmproof.load.fleet.startup.launch import Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.networks import choose_network

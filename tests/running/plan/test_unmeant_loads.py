@@ -6,7 +6,7 @@ from collections import deque
 import pytest
 from locust import TaskSet, User
 
-from swarmproof.load.fleet.startup import unused_loads
+from swarmproof.load.extension.preparation import unused_loads
 from swarmproof.records.loads import load as load_module
 from swarmproof.records.loads.load import Load, overridden
 from tests.support.real_runs import RealRun

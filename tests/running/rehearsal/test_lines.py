@@ -6,7 +6,7 @@ import pytest
 from requests import Response
 
 from swarmproof.core.redaction.credentials import Credentials
-from swarmproof.load.fleet.observing.exchanges import RawExchange
+from swarmproof.load.observing.exchanges import RawExchange
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.records.examples.exchange import Exchange, safe_bytes
 from swarmproof.records.examples.steps import Request, Step

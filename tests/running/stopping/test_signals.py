@@ -14,7 +14,7 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.phases import RUN_TIME, TERMINATED
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.targets.runtime.ending import handling
-from tests.load.fleet.test_extension import free_port
+from tests.load.extension.test_extension import free_port
 from tests.running.stopping.web_site import served, write_plan
 from tests.running.test_run import latest
 from tests.support.leftovers import Command, await_nothing_left, swarmproof
@@ -22,7 +22,7 @@ from tests.support.processes import Process, wait_until
 
 REMOTE_WORKER = """\
 import os, locust.runners
-from swarmproof.load.fleet.processes import worker
+from swarmproof.load.extension.processes import worker
 from swarmproof.locustfiles.raft_kv import RaftKv
 
 worker.is_same_directory = lambda directory, token: False

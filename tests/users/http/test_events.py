@@ -34,7 +34,7 @@ SCRIPT = """
 import json, sys
 import locust, swarmproof
 from locust.env import Environment
-from swarmproof.load.fleet.observing.other_clients import record_all_requests
+from swarmproof.load.observing.other_clients import record_all_requests
 
 found = []
 for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttpUser), sys.argv[2:]):

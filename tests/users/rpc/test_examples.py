@@ -8,8 +8,8 @@ from gevent.pywsgi import WSGIServer
 from locust import constant
 
 from swarmproof import JsonRpcUser
-from swarmproof.load.fleet.observing.exchanges import QuotedCredentials, RawExchange
-from swarmproof.load.fleet.observing.failure_examples import FailureExamples
+from swarmproof.load.observing.exchanges import QuotedCredentials, RawExchange
+from swarmproof.load.observing.failure_examples import FailureExamples
 from swarmproof.load.recording.failures import ServerError
 from swarmproof.records.examples.exchange import LINE_CHARS
 from swarmproof.records.measurements.evidence import Place

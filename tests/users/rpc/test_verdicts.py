@@ -11,7 +11,7 @@ from locust.env import Environment
 
 from swarmproof import JsonRpcUser, WebSocketClientUser
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
-from swarmproof.load.fleet.observing.script_exceptions import on_user_error
+from swarmproof.load.observing.script_exceptions import on_user_error
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.histories.operations import FAIL, INFO, OK

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.load.fleet.final_reading.stores import read_back
-from swarmproof.load.fleet.startup.jobs import PlanContext
-from swarmproof.load.fleet.startup.locustfile import apply_plan
+from swarmproof.load.extension.preparation.locustfile import apply_plan
+from swarmproof.load.final_reading.stores import read_back
+from swarmproof.load.startup.jobs import PlanContext
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.recorder import recorder

@@ -6,7 +6,7 @@ import tomllib
 import pytest
 
 from swarmproof.commands.new.plan import plan_text, write_plan
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.records.histories.ledgers import NOTHING_AT_RISK
 from swarmproof.records.histories.operations import FAIL, OK
 from swarmproof.records.loads.fault_delays import latest_first_fault_s

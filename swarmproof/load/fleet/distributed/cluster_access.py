@@ -20,9 +20,9 @@ from urllib.parse import urlsplit
 import gevent
 import gevent.socket
 
-from swarmproof.load.fleet.startup.host_table import REMOTE_NAMES
 from swarmproof.load.locust_adapter.attempts.sockets import redirect_connections
 from swarmproof.load.locust_adapter.connections.name_lookups import intercept_resolver
+from swarmproof.load.startup.host_table import REMOTE_NAMES
 
 #: Reserved, so no server has one of them. They stand for names between the lookup and the connection.
 _PLACEHOLDERS: Final = ipaddress.ip_network("240.0.0.0/16")

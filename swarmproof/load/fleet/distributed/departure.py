@@ -12,8 +12,8 @@ from gevent.event import Event
 from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
+from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.fleet.distributed.worker_slots import WorkerSlots
-from swarmproof.load.fleet.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_listener
 from swarmproof.load.locust_adapter.membership.departure import before_shutdown
 from swarmproof.load.locust_adapter.run_time import SETUP_WITHIN_S, ignore_spawn_jobs

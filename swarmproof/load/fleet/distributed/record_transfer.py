@@ -15,7 +15,7 @@ from typing import Any
 from gevent.monkey import get_original
 
 from swarmproof.core.portable import system
-from swarmproof.load.fleet.startup.run_directory import token_in
+from swarmproof.load.startup.run_directory import token_in
 from swarmproof.records.measurements.breakers import BREAKER_FILES
 from swarmproof.records.measurements.latency import Delta
 from swarmproof.records.merging.digest import DigestBuilder

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from swarmproof.core.portable.text import shell_command
-from swarmproof.load.fleet.startup.launch import EVERY_INTERFACE, MASTER_PORT
+from swarmproof.load.startup.launch import EVERY_INTERFACE, MASTER_PORT
 from swarmproof.targets.runtime.errors import TargetError
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.fleet_key import key_environment
-from swarmproof.load.fleet.conclusion.claims import needs_records
+from swarmproof.load.control.environment_state import COMMANDER
 from swarmproof.load.fleet.joining import messages
 from swarmproof.load.fleet.joining.address import worker_command
 from swarmproof.load.fleet.joining.messages import Decision, Failure, Introduction, OfferRequest, version_mismatch
@@ -16,14 +17,13 @@ from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS, NOTICES
 from swarmproof.load.fleet.joining.offers import Offers
 from swarmproof.load.fleet.joining.scripts import ScriptMismatch, compare_scripts, describe_script
 from swarmproof.load.fleet.joining.variables import MasterVariables
-from swarmproof.load.fleet.processes.attached import COMMANDER
-from swarmproof.load.fleet.startup.used_files import UsedFiles
 from swarmproof.load.locust_adapter.channel.arrivals import filter_worker_messages, refuse_worker
 from swarmproof.load.locust_adapter.channel.master_messages import MessageFilter
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
 from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.locust_adapter.startup import runs_locustfile
 from swarmproof.load.own_options import is_planned
+from swarmproof.load.startup.used_files import UsedFiles
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.load_kinds import DIFFERENT_FILES, DIFFERENT_SCRIPT
 from swarmproof.records.run.observations import Observation, append_observation
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 _FOREIGN_WORKER: Final = -1
 
 
-def admit_workers() -> None:
+def admit_workers(needs_records: Callable[[Environment], bool]) -> None:
     """Call it once, as early as possible in the import of the locustfile."""
     start_folder, variables = Path.cwd(), MasterVariables()
     # Python cannot remove the hook of UsedFiles, so a process that may run users does not get it.
@@ -45,7 +45,7 @@ def admit_workers() -> None:
 
     def filter_of(environment: Environment) -> MessageFilter:
         if runs_locustfile(environment):
-            return Admission(environment, start_folder, used, variables).allows
+            return Admission(environment, needs_records, start_folder, used, variables).allows
         # Locust would log an unknown message, and change its state to "stopped".
         return lambda _, message: bool(message.type != messages.INTRODUCTION)
 
@@ -56,6 +56,7 @@ class Admission:
     def __init__(
         self,
         environment: Environment,
+        needs_records: Callable[[Environment], bool],
         start_folder: Path,
         used: UsedFiles | None,
         variables: MasterVariables | None = None,
@@ -63,6 +64,7 @@ class Admission:
         options = options_of(environment)
         NOTICES.is_supervised = is_planned(options)
         self._environment = environment
+        self._needs_records = needs_records
         self._command = worker_command(options.master_bind_host, options.master_bind_port)
         self._script = describe_script(environment, start_folder)
         self._offers = Offers(environment, start_folder, used)
@@ -121,7 +123,7 @@ class Admission:
 
     def _decide(self, worker: str, introduction: Introduction) -> Decision:
         if other_version := version_mismatch("swarmproof", introduction["version"]):
-            if needs_records(self._environment):
+            if self._needs_records(self._environment):
                 return self._refuse(worker, other_version)
             return self._admit(worker, other_version)
         if introduction["master"] not in ("", self._offers.master_id):
@@ -135,7 +137,7 @@ class Admission:
         return self._admit(worker, other_locust, mismatch.text)
 
     def _decide_without_introduction(self, worker: str, version: object) -> None:
-        if version == _FOREIGN_WORKER or not needs_records(self._environment):
+        if version == _FOREIGN_WORKER or not self._needs_records(self._environment):
             self._admit(worker)
             return
         reason = (

@@ -23,8 +23,8 @@ from swarmproof.core.portable.text import relative_path
 from swarmproof.load.fleet.joining.archive import BUILT_IN, MAX_BYTES, MAX_FILES
 from swarmproof.load.fleet.joining.ignored import ignored_among
 from swarmproof.load.fleet.joining.source_names import FileUses, groups_in, strings_in, top_level_imports, variables_in
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
-from swarmproof.load.fleet.startup.used_files import is_built_in, is_installed
+from swarmproof.load.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.used_files import is_built_in, is_installed
 from swarmproof.records.run_directory import RUN_JSON
 from swarmproof.targets.runtime.errors import TargetError
 

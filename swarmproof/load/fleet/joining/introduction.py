@@ -3,10 +3,12 @@
 import logging
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import Any
+
+from locust.env import Environment
 
 from swarmproof.load.fleet.joining.channel import checking_key, exit_with_error
 from swarmproof.load.fleet.joining.messages import (
@@ -20,16 +22,15 @@ from swarmproof.load.fleet.joining.messages import (
 from swarmproof.load.fleet.joining.notices import MAX_PEER_CHARS
 from swarmproof.load.fleet.joining.scripts import describe_script
 from swarmproof.load.fleet.joining.variables import WorkerVariables
-from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE
-from swarmproof.load.fleet.startup.library_use import is_extended
 from swarmproof.load.locust_adapter.channel.arrivals import around_connecting
 from swarmproof.load.own_options import is_planned
+from swarmproof.load.startup.jobs import COPY_VARIABLE
 from swarmproof.records.plain_text import printable
 
 logger = logging.getLogger("swarmproof.fleet")
 
 
-def introduce_workers() -> None:
+def introduce_workers(is_extended: Callable[[Environment], bool]) -> None:
     """Call it once, as early as possible in the import of the locustfile."""
     introducer = _Introducer()
     around_connecting(

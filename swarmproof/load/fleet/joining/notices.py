@@ -4,7 +4,7 @@ import logging
 from contextlib import suppress
 from typing import Final
 
-from swarmproof.load.fleet.startup.script_output import announce_fleet
+from swarmproof.load.startup.script_output import announce_fleet
 from swarmproof.records.plain_text import printable
 
 logger = logging.getLogger("swarmproof.fleet")

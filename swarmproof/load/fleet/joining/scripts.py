@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.load.fleet.joining.messages import Script
-from swarmproof.load.fleet.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_installed, user_modules
+from swarmproof.load.startup.used_files import MAIN_SCENARIO, SCENARIOS_PACKAGE, is_installed, user_modules
 
 if TYPE_CHECKING:
     from locust.env import Environment

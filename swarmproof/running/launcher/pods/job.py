@@ -10,7 +10,7 @@ from typing import Final, NoReturn
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.joining.files import Bundle
-from swarmproof.load.fleet.startup.jobs import GATEWAY_VARIABLE
+from swarmproof.load.startup.jobs import GATEWAY_VARIABLE
 from swarmproof.running.launcher.last_words import last_words
 from swarmproof.running.launcher.pods import status
 from swarmproof.running.launcher.pods.agent import installation

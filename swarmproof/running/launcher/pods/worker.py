@@ -9,7 +9,7 @@ from typing import Final
 
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.load.fleet.joining.files import Bundle
-from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM, POD_VARIABLE
+from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM, POD_VARIABLE
 from swarmproof.running.launcher.pods.agent import FILES
 from swarmproof.running.launcher.pods.session import Session
 from swarmproof.targets.runtime.process import LOG_NAME, TAIL_BYTES

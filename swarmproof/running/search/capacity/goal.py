@@ -11,7 +11,7 @@ from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX, why_merge
 from swarmproof.judge.limit_language.limits import MEMORY, NOT_TIMES, TOTALS, Limit, limit_table, read_limit
 from swarmproof.judge.limit_language.selectors import Kind, parse_selector
 from swarmproof.judge.observations.tolerances import parse_tolerance
-from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.loads.demand import constant_rate
 from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.measurements.offered import REQUESTS, TASKS

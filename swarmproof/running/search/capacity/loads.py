@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.limit_language.limits import as_written, limit_table
-from swarmproof.load.fleet.startup.plan_options import key_of
+from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, some
 from swarmproof.running.plan.schema import Plan

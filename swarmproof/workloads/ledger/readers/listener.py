@@ -16,7 +16,7 @@ import gevent
 import requests
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.fleet.observing.observers import is_spared, observing
+from swarmproof.load.observing.observers import is_spared, observing
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
 from swarmproof.records.run.faults import NETWORK_KINDS, FaultRecord

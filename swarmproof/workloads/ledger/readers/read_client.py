@@ -19,8 +19,8 @@ from locust.env import Environment
 
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.observing.observers import is_observing, observing
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
+from swarmproof.load.observing.observers import is_observing, observing
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_read, noting_login
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 

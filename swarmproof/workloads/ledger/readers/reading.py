@@ -10,8 +10,8 @@ import gevent
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.final_reading.phase import READERS, FinalReader, FinalReadPhase
-from swarmproof.load.fleet.observing.observers import bypass_faults
+from swarmproof.load.final_reading.phase import READERS, FinalReader, FinalReadPhase
+from swarmproof.load.observing.observers import bypass_faults
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading

@@ -19,9 +19,9 @@ from gevent import getcurrent
 from locust import events
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.fleet.observing.observers import is_observing
-from swarmproof.load.fleet.setups.registry import SETUPS
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
+from swarmproof.load.observing.observers import is_observing
+from swarmproof.load.setups.registry import SETUPS
 from swarmproof.records.clock import read_clock, shift_ns
 from swarmproof.records.histories.ledgers import OutsideRequests
 from swarmproof.records.recorder import recorder

@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from gevent import GreenletExit, getcurrent
 
-from swarmproof.load.fleet.observing.listener_errors import listener_errors
-from swarmproof.load.fleet.setups.registry import SETUPS
-from swarmproof.load.fleet.startup.script_output import warn_on_console
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
+from swarmproof.load.observing.listener_errors import listener_errors
+from swarmproof.load.setups.registry import SETUPS
+from swarmproof.load.startup.script_output import warn_on_console
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending, pack_reply
 from swarmproof.records.histories.entry_values import Values

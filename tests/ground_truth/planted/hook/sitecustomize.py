@@ -11,8 +11,9 @@ import sys
 from importlib.machinery import PathFinder, SourceFileLoader
 
 PACKAGES = (
-    "swarmproof.load.fleet.observing.",
-    "swarmproof.load.fleet.measuring.",
+    "swarmproof.load.observing.",
+    "swarmproof.load.measuring.",
+    "swarmproof.load.extension.output.",
     "swarmproof.load.recording.",
     "swarmproof.records.service.",
     "swarmproof.records.tracking.",

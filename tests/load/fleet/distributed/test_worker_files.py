@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from swarmproof.load.fleet.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
+from swarmproof.load.startup.jobs import COPY_VARIABLE, LOCUST_PROGRAM
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import Process
 

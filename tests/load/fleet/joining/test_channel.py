@@ -16,7 +16,7 @@ from swarmproof.core.fleet_key import KEY_VARIABLE, FleetKeyError
 from swarmproof.load.fleet.joining import download
 from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.curve import find_master, worker_socket
-from swarmproof.load.fleet.startup.jobs import LOCUST_PROGRAM
+from swarmproof.load.startup.jobs import LOCUST_PROGRAM
 from tests.load.fleet.joining.machines import KEY, OTHER_KEY, WITHIN_S, Machines
 from tests.support.processes import wait_until
 

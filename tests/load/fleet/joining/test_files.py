@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.load.fleet.joining import files
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.arguments import LocustfileInfo
 from swarmproof.running.launcher.inspection import inspect_locustfile
 from swarmproof.targets.runtime.errors import TargetError
 

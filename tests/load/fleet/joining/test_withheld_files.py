@@ -9,7 +9,7 @@ import pytest
 from swarmproof.load.fleet.joining import files
 from swarmproof.load.fleet.joining.file_list import whole_list, withheld_warning
 from swarmproof.load.fleet.joining.ignored import ignored_among
-from swarmproof.load.fleet.startup.arguments import LocustfileInfo
+from swarmproof.load.startup.arguments import LocustfileInfo
 from tests.load.fleet.joining.test_files import bundle, names, project, write  # noqa: F401
 
 

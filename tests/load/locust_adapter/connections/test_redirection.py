@@ -9,7 +9,7 @@ PROGRAM = """
 import locust, os, socket
 from gevent.server import StreamServer
 from swarmproof.load.fleet.distributed.cluster_access import reach_through
-from swarmproof.load.fleet.startup import host_table
+from swarmproof.load.startup import host_table
 from swarmproof.load.locust_adapter.attempts.sockets import observe_sockets
 
 def serve(handle):

@@ -30,12 +30,12 @@ import urllib3
 from locust.clients import HttpSession
 from locust.env import Environment
 
-from swarmproof.load.fleet.observing.exchanges import RawExchange
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.fast_requests import session as fast_session
 from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_on
 from swarmproof.load.locust_adapter.http_clients import in_flight
 from swarmproof.load.locust_adapter.runtime.optimizations import SWITCH, TESTED
+from swarmproof.load.observing.exchanges import RawExchange
 from swarmproof.records.tracking.call_log import OBSERVERS, CallLog
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from tests.load.locust_adapter.fast_requests.server import Server

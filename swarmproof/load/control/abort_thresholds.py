@@ -1,0 +1,102 @@
+"""Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
+
+import math
+import time
+from typing import Any, Final
+
+from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
+from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
+from swarmproof.judge.checks.performance.measuring import Samples, measure
+from swarmproof.judge.checks.performance.stalled_limits import is_excused
+from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
+from swarmproof.judge.limit_language.limits import TOTALS, Limit
+from swarmproof.judge.limit_language.selectors import expanded, selection_of, store_for
+from swarmproof.load.startup.thresholds import valid_limits
+from swarmproof.records.loads.planned_work import PlannedWork
+from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.rates import Level
+from swarmproof.records.run.load_info import LoadInfo
+from swarmproof.records.run.progress import WORKERS_LAG_S
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run.span import Span
+
+#: A threshold without a window is first checked after this many seconds of load.
+LEAST_S: Final = 5
+
+#: A limit that a stall excuses can stay missed for hours. Checking that again may take this share of the users' time.
+_STALL_CHECK_SHARE: Final = 0.02
+
+
+class Watch:
+    """Checks those thresholds in `facts`, the content of run.json, that abort the run when they are missed."""
+
+    def __init__(self, facts: dict[str, Any]) -> None:
+        self.limits = [limit for limit in valid_limits(facts) if limit.aborts]
+        self._info = RunInfo.from_json(facts)
+        #: The profile and the start of the load, once it has begun.
+        self.load = LoadInfo()
+        self._level: Level | None = Level(0)
+        self._level_since_s = 0
+        #: The lowest level at which each limit has been met.
+        self._met_at: dict[Limit, float] = {}
+        self._checked: set[Limit] = set()
+        self._skipped_until_ns: dict[Limit, float] = {}
+
+    def note_level(self, level: Level | None, now_ns: int) -> None:
+        """Note the current load, once a second; None during a ramp. Without any call, the load counts as constant."""
+        if level != self._level:
+            self._level, self._level_since_s = level, round(now_ns / 1e9)
+
+    def missed(self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool) -> str:
+        """Describe the first missed threshold and its measured value, or return "". Times are monotonic."""
+        first_s = start_ns // 1_000_000_000 + 1
+        end_s = now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
+        for limit in (one for written in self.limits for one in expanded(store, written)):
+            window_s = limit.window_s or LEAST_S
+            if end_s - first_s < window_s or now_ns < self._skipped_until_ns.get(limit, 0):
+                continue
+            needs_load = limit.metric in ("rate", *TOTALS) and not limit.is_upper
+            if needs_load and is_only_of_listeners(store, limit.operation):
+                continue  # `test_stop` may still send more
+            span = self._working_span(store, limit, first_s, end_s) if needs_load else None
+            if span and span.paused_s(end_s - window_s, end_s):
+                continue
+            if needs_load and not self._is_missed_at_level(store, limit, first_s, end_s):
+                continue
+            start_s = first_s if limit.window_s is None else end_s - window_s
+            named = store if limit.metric == "rate" else store_for(store, limit.operation)
+            if named.viewed is not store and (start_s == first_s or limit not in self._checked):
+                start_s = min(start_s, *named.seconds())  # `test_start` came before the load
+            self._checked.add(limit)
+            samples = Samples.of(named, limit, [(start_s, end_s)], span)
+            if samples is None or (measured := samples.figure()) is None or limit.holds(measured):
+                continue
+            if why_doubtful_samples_may_decide(samples, measured):
+                continue
+            began_ns = time.thread_time_ns()
+            if not (
+                is_excused(named, limit, [(start_s, end_s)], span) or why_redirects_may_decide(samples, self._info)
+            ):
+                return limit.show(measured, store)
+            self._skipped_until_ns[limit] = now_ns + (time.thread_time_ns() - began_ns) / _STALL_CHECK_SHARE
+        return ""
+
+    def _working_span(self, store: LatencyStore, limit: Limit, first_s: int, end_s: int) -> Span | None:
+        """Return these seconds with the planned silences of the limit's request; None if it has none."""
+        request, selection = find_request(store, limit.operation), selection_of(store, limit.operation)
+        planned = PlannedWork(self.load, selection.store if selection else store)
+        silences = planned.silences([request] if request else [])
+        return Span(first_s, end_s, pauses=tuple(silences)) if silences else None
+
+    def _is_missed_at_level(self, store: LatencyStore, limit: Limit, first_s: int, end_s: int) -> bool:
+        """Whether a lower limit on throughput is missed since the last ramp, at a load that should meet it."""
+        level, start_s = self._level, max(first_s, self._level_since_s)
+        if level is None or end_s - start_s < max(limit.window_s or LEAST_S, LEAST_S if level.may_rise else 0):
+            return False
+        measured = measure(store, limit, [(end_s - limit.window_s if limit.window_s else start_s, end_s)])
+        met_at = self._met_at.get(limit, math.inf)
+        if measured is not None and limit.holds(measured):
+            self._met_at[limit] = min(met_at, level.height)
+            return False
+        # A higher step can still raise the rate of the whole run, but not that of its worst window.
+        return bool(limit.window_s) or not level.may_rise or level.height >= met_at

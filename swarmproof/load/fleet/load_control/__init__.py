@@ -1,1 +1,0 @@
-"""During the load: keeping the event loop responsive, and ending the load early."""

@@ -1,1 +1,0 @@
-"""Before the load: Locust's settings, the locustfile, its hosts and the run directory."""

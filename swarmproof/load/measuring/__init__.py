@@ -1,0 +1,1 @@
+"""What a Locust process measures and writes about its load: the records and the generator's health."""

@@ -1,0 +1,143 @@
+"""Decides which of Locust's settings on this machine apply to a run with a plan.
+
+Locust also reads ~/.locust.conf, locust.conf, pyproject.toml and the environment. For a built-in scenario none of them
+counts. A user's locustfile keeps them, as Locust promises, except for the options that the plan has keys for.
+"""
+
+import contextlib
+import json
+import os
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from swarmproof.core.redaction import redact
+from swarmproof.load.locust_adapter.parsers import (
+    actions_by_flag,
+    actions_of,
+    intercept_parsing,
+)
+from swarmproof.load.own_options import PREFIX, is_complete, is_own
+from swarmproof.load.startup.plan_options import fit, why_unrecognized
+from swarmproof.load.startup.target_options import set_defaults
+from swarmproof.targets.stores.address import PASSWORD_VARIABLE
+
+#: The sources of a locustfile.
+USER_SCRIPT: Final = "own"
+BUILT_IN: Final = "built-in"
+#: The user typed `locust`, so its settings apply, except those that the supervisor has already acted on.
+MAIN_JOB: Final = "main"
+_ROLES: Final = frozenset({"master", "worker", "processes"})
+
+#: Options that the keys of a plan stand for, and those that would make something else of the run than a load.
+DECIDED_BY_PLAN: Final = frozenset(
+    {
+        *("locustfile", "host", "users", "spawn-rate", "run-time", "rate", "arrivals", "arrivals-seed", "max-lateness"),
+        *("engine", "run-dir", "headless", "headful", "autostart", "autoquit", "web-host", "web-port", "config-users"),
+        *("master", "master-bind-host", "master-bind-port", "expect-workers", "expect-workers-max-wait"),
+        *("enable-rebalancing", "worker", "master-host", "master-port", "processes", "exit-code-on-error"),
+        *("list", "show-task-ratio", "show-task-ratio-json", "version", "help", "iterations"),
+    }
+)
+#: Those of them that Locust does not define, so that a locustfile may.
+NOT_LOCUSTS: Final = frozenset({"rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "run-dir", "iterations"})
+#: Only the process that commands the load writes Locust's result files; any other would overwrite them.
+_NO_FILES: Final = {"csv_prefix": None, "stats_history_enabled": False, "html_file": None, "json_file": None}
+#: Our user classes refuse their options by raising SystemExit with this prefix and a message.
+ERROR_PREFIX: Final = "locust: error: "
+_CLASSES_VARIABLE: Final = "LOCUST_USER_CLASSES"
+
+
+class Settings:
+    """Sorts Locust's settings into those that apply and those that the plan overrides.
+
+    The file `report` gets {"applied": [...], "ignored": [...]}, and under "refused" why there can be no load.
+    "options" lists the command line options that Locust and the locustfile define.
+    """
+
+    def __init__(self, source: str, report: Path) -> None:
+        self._reads_settings = source != BUILT_IN
+        self._decided = _ROLES if source == MAIN_JOB else DECIDED_BY_PLAN
+        self._report = report
+        self._found: dict[str, bool] = {}
+        self._refused = ""
+        self._options: list[str] = []
+
+    def leave_to_script(self, actions: Mapping[str, Any]) -> None:
+        """A setting such as `rate` applies after all if the locustfile defines that option."""
+        taken = {name for name in NOT_LOCUSTS if f"--{name}" in actions and not is_own(actions[f"--{name}"])}
+        self._decided = (self._decided - taken) | {PREFIX[2:] + name for name in taken}
+
+    def report_options(self, actions: Mapping[str, Any]) -> None:
+        """Report the options of the complete parser, except for those that swarmproof has added."""
+        options = sorted(flag for flag, action in actions.items() if not is_own(action))
+        if options != self._options:
+            self._options = options
+            self._write()
+
+    def applies(self, option: str, where: str) -> bool:
+        """Return and report whether `option` applies when the file or variable `where` sets it."""
+        name = option.lstrip("-").replace("_", "-")
+        if name == "locustfile":  # only the default of -f, which every plan gives: not worth a message
+            return False
+        applies = self._reads_settings and name not in self._decided
+        if self._found.get(f"{name} ({where})") is not applies:
+            self._found[f"{name} ({where})"] = applies
+            self._write()
+        return applies
+
+    def refuse(self, sentence: str) -> None:
+        """Report why there can be no load, and end this process."""
+        self._refused = self._refused or redact(sentence)
+        self._write()
+        sys.exit(f"error: {sentence}")
+
+    def _write(self) -> None:
+        found: dict[str, Any] = {
+            "applied": sorted(name for name, applies in self._found.items() if applies),
+            "ignored": sorted(name for name, applies in self._found.items() if not applies),
+            "options": self._options,
+        }
+        if self._refused:
+            found["refused"] = self._refused
+        with contextlib.suppress(OSError):  # a full disk costs a line on the console
+            self._report.write_text(json.dumps(found) + "\n", encoding="utf-8")
+
+    def environment(self, actions: list[Any], variables: Mapping[str, str]) -> dict[str, str]:
+        """Return the environment `variables` without those that set an option which does not apply."""
+        ignored = {
+            action.env_var
+            for action in actions
+            if action.env_var not in (None, PASSWORD_VARIABLE)
+            and action.env_var in variables
+            and action.option_strings
+            and not self.applies(max(action.option_strings, key=len), action.env_var)
+        }
+        return {name: value for name, value in variables.items() if name not in ignored}
+
+
+def install(
+    settings: Settings, *, writes_files: bool = True, target_options: Mapping[str, Sequence[str]] | None = None
+) -> None:
+    """Make Locust's parsers skip the settings that do not apply. `writes_files`: whether --csv and --html count."""
+
+    def parse_known_args(parser: Any, parse: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        if is_complete(parser):
+            sys.argv[1:] = fit(sys.argv[1:], parser, for_worker="--worker" in sys.argv)
+            settings.leave_to_script(actions_by_flag(parser))
+            settings.report_options(actions_by_flag(parser))
+            set_defaults(parser, target_options or {})
+        options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
+        parser.set_defaults(run_planned=True)  # see `launch.is_planned`
+        parsed, unknown = parse(parser, *arguments, **options)
+        if not writes_files:
+            vars(parsed).update(_NO_FILES, print_stats=False, autostart=False, autoquit=-1)
+        return parsed, unknown
+
+    def error(message: str) -> None:
+        settings.refuse(why_unrecognized(message) or message)
+
+    intercept_parsing(parse_known_args, settings.applies, error)
+    if _CLASSES_VARIABLE in os.environ and not settings.applies("user-classes", _CLASSES_VARIABLE):
+        del os.environ[_CLASSES_VARIABLE]

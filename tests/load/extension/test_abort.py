@@ -1,0 +1,38 @@
+"""When a threshold aborts a load that changes."""
+
+import pytest
+
+from swarmproof.load.control.abort_thresholds import Watch
+from swarmproof.load.control.ramps import level_at
+from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
+from swarmproof.records.rates import parse_stages, rate_at
+
+S = 10**9
+
+
+@pytest.mark.parametrize(
+    ("rate", "left", "right", "dies_s", "aborted_s"),
+    [
+        ("0..20 in 20s then 20", "rate", "> 14", 99, None),
+        ("0..20 in 20s then 20", "rate", "> 25", 99, 25),
+        ("0..20 in 20s then 20", "count over 2s", "> 30", 99, None),
+        ("0..20 in 20s then 20", "rate over 2s", "> 14", 30, 31),
+        ("0..20 in 20s then 20", "rate over 1s", "< 10", 99, 11),
+        ("0..20 in 20s then 20", "p75", "< 1us", 99, 6),
+        ("2 for 10s then 4 for 10s then 40", "rate", "> 14", 99, None),
+        ("20 for 30s then 40", "rate", "> 14", 10, 14),
+        ("20 for 10s then 20..0 in 10s then 0", "rate over 2s", "> 14", 99, None),
+    ],
+)
+def test_a_rate_is_aborted_only_at_a_load_that_should_meet_it(rate, left, right, dies_s, aborted_s):
+    stages, watch = parse_stages(rate), Watch({"thresholds": {left: f"{right} abort"}})
+    recorder, store, missed = LatencyRecorder(), LatencyStore(), []
+    for second in range(40):
+        now_ns = (100 + second) * S
+        watch.note_level(level_at(stages, second), now_ns)
+        if watch.missed(store, now_ns, 100 * S, has_workers=False):
+            missed.append(second)
+        for _ in range(round(rate_at(stages, second)) if second < dies_s else 0):
+            recorder.record("GET /", now_ns, now_ns, now_ns + 10**6)
+        store.add(recorder.take())
+    assert min(missed, default=None) == aborted_s
