@@ -52,16 +52,17 @@ from swarmproof.records import step_progress
 step_progress.STALL_S, step_progress.SHOW_EVERY_S = 4, 0.5
 """
 SLOW_HISTOGRAMS = """
-from swarmproof.records.measurements import latency
+from swarmproof.records.clock import read_clock
+from swarmproof.records.measurements.latency import files
 
-def slowly(*arguments, read=latency.deltas_with_share):
+def slowly(*arguments, read=files.deltas_with_share):
     pathlib.Path("reading").touch()
     for number in range(70):
         time.sleep(0.1)
-        yield {"clock": latency.read_clock(), "operations": {}}, number / 70
+        yield {"clock": read_clock(), "operations": {}}, number / 70
     yield from read(*arguments)
 
-latency.deltas_with_share = slowly
+files.deltas_with_share = slowly
 """
 ENDLESS_EXPORT = """
 import pathlib

@@ -4,6 +4,8 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from swarmproof.records.measurements.second_counts import add_counts
+
 
 class DropCause(NamedTuple):
     """Why the server or the network ended a connection. Only a WebSocket has a close code."""
@@ -67,7 +69,7 @@ class ConnectionAccount:
 
     def add(self, plain: dict[str, Any], shift_s: int) -> None:
         for name, seconds in (("opened", self.opened), ("closed", self.closed), ("abandoned", self.abandoned)):
-            seconds.update({int(second) + shift_s: int(count) for second, count in plain.get(name, {}).items()})
+            add_counts(seconds, plain.get(name, {}), shift_s)
         for code, reason, second, count in plain.get("drops", ()):
             cause = DropCause(None if code is None else int(code), str(reason))
             self.count_drop(cause, int(second) + shift_s, int(count))

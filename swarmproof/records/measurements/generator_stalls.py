@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.bursts import WAIT_NS
+from swarmproof.records.measurements.second_counts import add_counts
 
 #: From this length on, a stall makes requests look as if they had hung.
 LONG_STALL_S: Final = WAIT_NS / NS_PER_S
@@ -145,8 +146,6 @@ class Lateness:
         for second, late_us in taken.get("longest_us", {}).items():
             self.note(int(second) + shift_s, int(late_us))
         for name in _SUMS:
-            for second, sum_us in taken.get(name, {}).items():
-                getattr(self, name)[int(second) + shift_s] += int(sum_us)
+            add_counts(getattr(self, name), taken.get(name, {}), shift_s)
         for class_name, seconds in taken.get("connecting_us", {}).items():
-            for second, sum_us in seconds.items():
-                self.connecting_us[str(class_name)][int(second) + shift_s] += int(sum_us)
+            add_counts(self.connecting_us[str(class_name)], seconds, shift_s)

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.latency_recorder import FAILED, NO_RESPONSE, OK, OUTCOMES, UNKNOWN
+from swarmproof.records.measurements.second_counts import add_counts
 from swarmproof.records.service.task_times import TaskEnd
 
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
@@ -200,8 +201,7 @@ class ClassAccount:
         for second, (asked, running) in plain.get("users", {}).items():
             self.asked[int(second) + shift_s] += int(asked)
             self.running[int(second) + shift_s] += int(running)
-        for second, count in plain.get("task_starts", {}).items():
-            self.task_starts[int(second) + shift_s] += int(count)
+        add_counts(self.task_starts, plain.get("task_starts", {}), shift_s)
         self.think_s += float(plain.get("think_s", 0))
         self.pacing_s = float(plain.get("pacing_s", self.pacing_s))
         for name, count in plain.get("tasks", {}).items():
@@ -219,8 +219,7 @@ class ClassAccount:
     def _add_occasional(self, plain: dict[str, Any], shift_s: int) -> None:
         timed = {"waiting": self.waiting, "unserved": self.unserved, "failed_visits": self.failed_visits}
         for key, by_second in timed.items():
-            for second, count in plain.get(key, {}).items():
-                by_second[int(second) + shift_s] += int(count)
+            add_counts(by_second, plain.get(key, {}), shift_s)
         self.started += int(plain.get("started", 0))
         self.in_on_start += int(plain.get("in_on_start", 0))
         self.in_first_think_time += int(plain.get("in_first_think_time", 0))

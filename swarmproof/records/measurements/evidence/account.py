@@ -1,24 +1,35 @@
-"""What a load-generating process knows of itself that bears on the verdict, beside latencies and violations.
+"""`Evidence`: the parts that a process collects, and how they are taken from it and added up."""
 
-Exceptions of the scenario's own code, users that never ran, what the machine refused to give (descriptors, memory), and
-which operations were answered without a check of ours. It travels and is stored with the latencies, in their deltas.
-"""
-
-import errno
 import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
-from enum import Enum
 from http import HTTPStatus
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.records.measurements.evidence.activity import ACTIVITIES, ERROR_REPLIES, SHORTAGES, TASK_US, TASKS_ENDED
+from swarmproof.records.measurements.evidence.limits import (
+    ADDRESSES_KEPT,
+    DIVERSIONS_KEPT,
+    KINDS_KEPT,
+    OTHERS,
+    TEXT_KEPT,
+)
+from swarmproof.records.measurements.evidence.raised import (
+    CallFailure,
+    Place,
+    Raised,
+    add_taken_raised,
+    raised_as_plain,
+    raised_at,
+)
+from swarmproof.records.measurements.evidence.shortages import SHORTAGE_BY_ERRNO, shortage_in
 from swarmproof.records.measurements.generator_stalls import Lateness, Stalls
 from swarmproof.records.measurements.load_account import LoadAccount
 from swarmproof.records.measurements.roles import Role, is_connection_attempt, is_http, role_by_name
+from swarmproof.records.measurements.second_counts import add_counts
 from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.control_counts import CountsByProcess
@@ -27,170 +38,10 @@ from swarmproof.records.service.hop_counts import HopCounts
 from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.reply_gaps import ReplyGaps
 from swarmproof.records.service.routes import Redirects
-from swarmproof.records.tracking.greenlet_state import greenlet_state
-from swarmproof.records.tracking.lineage import note_failure
-from swarmproof.records.tracking.script_objects import arguments_of, attribute_of
 
-#: Different exceptions, and different reasons, that are kept apart; what is beyond is counted under OTHERS.
-KINDS_KEPT: Final = 100
-#: The same for addresses: a cluster has many.
-_ADDRESSES_KEPT: Final = 1000
-#: Enough to tell one page for each new object from a few pages for errors.
-DIVERSIONS_KEPT: Final = 4
-#: Characters kept of a message: it may hold a whole reply.
-TEXT_KEPT: Final = 300
-
-OTHERS: Final = "others"
 _ROLES: Final = tuple(Role)
 #: A word in a key of `Evidence.acknowledged_by`: a redirect led to those servers.
 REDIRECTED: Final = "redirected"
-
-#: The keys of `Evidence.activity`.
-USERS_STARTED: Final = "users started"
-USERS_ENDED: Final = "users ended"
-#: Those of `USERS_STARTED` that have left `on_start`, in whatever way.
-USERS_PAST_ON_START: Final = "users past on_start"
-#: Those that an exception ended, in the runs of releases without an account of the load.
-USERS_DIED: Final = "users died"
-#: How often a user asked to end the load, and how many processes completed their `--iterations`.
-QUITS: Final = "quits"
-ITERATIONS_DONE: Final = "iterations done"
-CONNECTS: Final = "connects"
-#: Those of them that only gave a datagram socket its address.
-DATAGRAM_CONNECTS: Final = "datagram connects"
-#: With a rate that counts tasks. `TASK_US` is the duration of those that ended. `LATE_UNMEASURED` counts the late
-#: starts of user classes that reported no request.
-TASKS_STARTED: Final = "tasks started"
-TASKS_WITH_REQUEST: Final = "tasks with a request"
-TASKS_ENDED: Final = "tasks ended"
-TASK_US: Final = "task microseconds"
-LATE_UNMEASURED: Final = "late tasks without a sample"
-_OF_TASKS: Final = (TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US, LATE_UNMEASURED)
-#: Users that have had no request since the previous second, and those of them that are known to sleep.
-USERS_QUIET: Final = "users quiet"
-USERS_ASLEEP: Final = "users asleep"
-_OF_USERS: Final = (USERS_STARTED, USERS_PAST_ON_START, USERS_ENDED, USERS_DIED, USERS_QUIET, USERS_ASLEEP)
-#: Failed requests that got an error status, and so did not time out.
-ERROR_REPLIES: Final = "error replies"
-#: These are counted in the second in which they were due. Releases up to 0.4.0 recorded only their total.
-DROPPED_ARRIVALS: Final = "dropped arrivals"
-#: The seconds of `Evidence.refused`. Releases up to 0.5.0 recorded only its totals.
-SHORTAGES: Final = "shortages"
-_OF_REQUESTS: Final = (ERROR_REPLIES, DROPPED_ARRIVALS, SHORTAGES)
-_ACTIVITIES: Final = (*_OF_TASKS, *_OF_USERS, *_OF_REQUESTS, CONNECTS, DATAGRAM_CONNECTS, QUITS, ITERATIONS_DONE)
-
-#: A user that has waited for less when it is stopped does not count as blocked.
-BLOCKED_AFTER_S: Final = 1.0
-
-
-#: Errors by which a machine says that it has no more of something: the load generator's trouble, not the server's.
-_SHORTAGES: Final = {
-    errno.EMFILE: "open files (ulimit -n)",
-    errno.ENFILE: "open files",
-    errno.ENOMEM: "memory",
-    errno.ENOBUFS: "buffers for sockets",
-    errno.EADDRNOTAVAIL: "local ports",
-    errno.EADDRINUSE: "local ports",  # of a client that binds its socket first
-    # Windows sockets: WSAEMFILE, WSAEADDRINUSE and WSAENOBUFS.
-    10024: "open files",
-    10048: "local ports",
-    10055: "buffers for sockets",
-}
-_LINKS_FOLLOWED: Final = 20
-
-
-def causes_of(error: object) -> Iterator[BaseException]:
-    """Yield an exception, the one that it wraps or was raised from, and so on."""
-    for _ in range(_LINKS_FOLLOWED):
-        if not isinstance(error, BaseException):
-            return
-        yield error
-        for link in (error.__cause__, error.__context__, *arguments_of(error)):  # urllib3 wraps it as an argument
-            if link is not None and isinstance(link, BaseException):
-                error = link
-                break
-        else:
-            error = attribute_of(error, "reason")
-
-
-def shortage_in(error: BaseException | None) -> str:
-    """What this machine lacked, if that is why it failed: also when the error was raised because of such a one."""
-    for cause in causes_of(error):
-        if isinstance(cause, MemoryError):
-            return _SHORTAGES[errno.ENOMEM]
-        if isinstance(cause, OSError) and cause.errno in _SHORTAGES:
-            return _SHORTAGES[cause.errno]
-    return ""
-
-
-def note_loss(greenlet: Any, at_ns: int | None) -> None:
-    """The last request of this greenlet's user has failed, which was written down at this time; None: it has not."""
-    greenlet_state(greenlet).lost_request_ns = at_ns
-    if at_ns is not None:
-        note_failure(greenlet, at_ns)
-
-
-def loss_of(greenlet: Any) -> int | None:
-    """What was noted last."""
-    return greenlet_state(greenlet).lost_request_ns
-
-
-class Place(NamedTuple):
-    """Where the scenario's own code raised what. `is_check`: an assert, by which it judges the server."""
-
-    is_check: bool
-    exception: str  # its type
-    line: str  # "mine.py:12"
-    task: str  # "MyUser.order"
-    #: The assert's user had used a connection that lacked the requests of `on_start`.
-    lacks_setup: bool = False
-
-    @property
-    def title(self) -> str:
-        return f"{self.task}, {self.line}"
-
-
-class CallFailure(Enum):
-    """What the causes of an exception show about a call that is not known to be among the failed requests."""
-
-    #: The network or a network library ended it.
-    CONNECTION = "connection"
-    TIMEOUT = "timeout"
-    #: One of those, right after a failed request that may be the same call.
-    POSSIBLY_COUNTED = "possibly counted"
-    #: A call may have failed, but the exception may also be a mistake or a check of the script.
-    POSSIBLE = "possible"
-
-
-#: The calls that certainly failed and are missing from the requests, and all that a fault can explain.
-UNREPORTED: Final = (CallFailure.CONNECTION, CallFailure.TIMEOUT)
-BROKEN_CALLS: Final = (*UNREPORTED, CallFailure.POSSIBLY_COUNTED)
-
-
-@dataclass(slots=True)
-class Raised:
-    """How often it happened at one place, and what the first one said.
-
-    `after_loss`: in which seconds how many of them followed a request of the same user that had failed: what a fault
-    does to a connection it does to the code behind it.
-    """
-
-    count: int = 0
-    message: str = ""
-    after_loss: Counter[int] = field(default_factory=Counter)
-    #: Those with successes in between, by the second of the user's last failure: how many, and the longest delay (s).
-    delayed: dict[int, tuple[int, float]] = field(default_factory=dict)
-    #: Those that ended a call, by their second. `BROKEN_CALLS` are neither in `after_loss` nor in `delayed`.
-    calls: defaultdict[CallFailure, Counter[int]] = field(default_factory=lambda: defaultdict(Counter))
-    #: The monotonic second of the first one. Releases up to 0.4.0 did not record it.
-    first_s: int | None = None
-
-    def calls_by_second(self, failures: Iterable[CallFailure]) -> Counter[int]:
-        return sum((self.calls[failure] for failure in failures if failure in self.calls), Counter())
-
-    def add_delayed(self, loss_s: int, count: int, delay_s: float) -> None:
-        known, longest_s = self.delayed.get(loss_s, (0, 0.0))
-        self.delayed[loss_s] = known + count, max(longest_s, delay_s)
 
 
 class Evidence:
@@ -254,7 +105,7 @@ class Evidence:
         self.observed: dict[tuple[str, str], tuple[str, Counter[int]]] = {}
         #: By the monotonic second in which it was noticed, up to a second late: how many users started, ended or
         #: were quiet, and how many connections they attempted. It tells why a request name fell silent.
-        self.activity: dict[str, Counter[int]] = {key: Counter() for key in _ACTIVITIES}
+        self.activity: dict[str, Counter[int]] = {key: Counter() for key in ACTIVITIES}
         self.streams = StreamWaits()
         self.load = LoadAccount()
         self.interruptions = Interruptions()
@@ -298,23 +149,7 @@ class Evidence:
         `last_failure_ns`: when any request of its user last failed, for an exception that has just been raised.
         `call`: how and in which second a call failed, if the exception ended one.
         """
-        raised = self.raised.get(place)
-        if raised is None:
-            if len(self.raised) >= KINDS_KEPT:
-                place, message = Place(place.is_check, OTHERS, "", "", place.lacks_setup), ""
-            raised = self.raised.setdefault(place, Raised(message=redact(message)[:TEXT_KEPT]))
-        raised.count += 1
-        if raised.first_s is None:
-            raised.first_s = time.monotonic_ns() // NS_PER_S
-        if call:
-            failure, at_s = call
-            raised.calls[failure][at_s] += 1
-            if failure in BROKEN_CALLS:
-                return
-        if after_loss_s is not None:
-            raised.after_loss[after_loss_s] += 1
-        elif last_failure_ns:
-            raised.add_delayed(last_failure_ns // NS_PER_S, 1, (time.monotonic_ns() - last_failure_ns) / NS_PER_S)
+        raised_at(self.raised, place, message).note(after_loss_s, last_failure_ns, call)
 
     def mean_task_s(self, seconds: range | None = None) -> float:
         """Return the mean duration of the tasks that ended, by default in any second; 0 without a rate of tasks."""
@@ -371,7 +206,7 @@ class Evidence:
 
     def note_socket_error(self, error: OSError) -> None:
         """Count a shortage where it occurs, because a client may report only its text, or another error."""
-        if shortage := _SHORTAGES.get(error.errno or 0):
+        if shortage := SHORTAGE_BY_ERRNO.get(error.errno or 0):
             self.refused[shortage] += 1
             self._refused_at_socket[shortage] += 1
             self.count_activity(SHORTAGES, 1)
@@ -398,11 +233,11 @@ class Evidence:
 
     def count_acknowledgement_by(self, server: str) -> None:
         counts = self.acknowledged_by
-        counts[server if server in counts or len(counts) < _ADDRESSES_KEPT else OTHERS] += 1
+        counts[server if server in counts or len(counts) < ADDRESSES_KEPT else OTHERS] += 1
 
     def add_sends(self, operation: str, by_second: dict[int, int], shift_s: int = 0) -> None:
-        for second, count in by_second.items():
-            self.sends[operation][int(second) + shift_s] += int(count)
+        if by_second:  # an entry would mark the operation as one-way
+            add_counts(self.sends[operation], by_second, shift_s)
 
     def note_write(self, ledger: str) -> None:
         self.last_writes[ledger] = time.monotonic_ns() // NS_PER_S
@@ -451,18 +286,7 @@ class Evidence:
 
     def take(self) -> dict[str, Any]:
         """All since the last `take`, as plain data; {} when there is nothing."""
-        taken: dict[str, Any] = {}
-        if self.raised:
-            taken["raised"] = [
-                [*place, raised.count, raised.message, dict(raised.after_loss)] for place, raised in self.raised.items()
-            ]
-        if firsts := [[*place, raised.first_s] for place, raised in self.raised.items() if raised.first_s is not None]:
-            taken["raised_first"] = firsts
-        if delayed := [[*place, raised.delayed] for place, raised in self.raised.items() if raised.delayed]:
-            taken["raised_later"] = delayed
-        for place, raised in self.raised.items():
-            for failure, seconds in raised.calls.items():
-                taken.setdefault("raised_calls", []).append([*place, failure.value, dict(seconds)])
+        taken = raised_as_plain(self.raised)
         if self.overloads:
             taken["overloads"] = {name: dict(seconds) for name, seconds in self.overloads.items()}
             self.overloads.clear()
@@ -529,8 +353,8 @@ class Evidence:
             self.interruptions.add(taken["interruptions"], shift_s)
         shift_s = round(shift_s)
         for key, seconds in taken.get("activity", {}).items():
-            for second, number in seconds.items() if key in self.activity else ():
-                self.activity[key][int(second) + shift_s] += int(number)
+            if key in self.activity:
+                add_counts(self.activity[key], seconds, shift_s)
         self.load.add(taken.get("load", {}), shift_s)
         self.lateness.add(taken.get("lateness", {}), shift_s)
         # Most reports of a fleet have nothing else.
@@ -538,32 +362,15 @@ class Evidence:
             self._add_occasional(taken, shift_s)
 
     def _add_occasional(self, taken: dict[str, Any], shift_s: int) -> None:
-        for is_check, exception, line, task, *lacks_setup, count, message, after_loss in taken.get("raised", ()):
-            place = Place(bool(is_check), str(exception), str(line), str(task), any(lacks_setup))
-            raised = self.raised.setdefault(place, Raised(message=redact(str(message))))
-            raised.count += int(count)
-            for second, number in after_loss.items():
-                raised.after_loss[int(second) + shift_s] += int(number)
-        for *fields, second in taken.get("raised_first", ()):
-            raised, at_s = self.raised.setdefault(Place(*fields), Raised()), int(second) + shift_s
-            raised.first_s = at_s if raised.first_s is None else min(raised.first_s, at_s)
-        for *fields, delayed in taken.get("raised_later", ()):
-            for second, (count, delay_s) in delayed.items():
-                raised = self.raised.setdefault(Place(*fields), Raised())
-                raised.add_delayed(int(second) + shift_s, int(count), float(delay_s))
-        for *fields, failure, seconds in taken.get("raised_calls", ()):
-            counted = self.raised.setdefault(Place(*fields), Raised()).calls[CallFailure(failure)]
-            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+        add_taken_raised(self.raised, taken, shift_s)
         for operation, seconds in taken.get("sends", {}).items():
             self.add_sends(redact(str(operation)), seconds, shift_s)
         for operation, seconds in taken.get("unasked", {}).items():
-            self.unasked[redact(str(operation))].update({int(at_s) + shift_s: int(n) for at_s, n in seconds.items()})
+            add_counts(self.unasked[redact(str(operation))], seconds, shift_s)
         for operation, seconds in taken.get("overloads", {}).items():
-            counted = self.overloads[redact(str(operation))]
-            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+            add_counts(self.overloads[redact(str(operation))], seconds, shift_s)
         for kind, subject, text, seconds in taken.get("observed", ()):
-            counted = self._seconds_of(str(kind), str(subject), str(text))
-            counted.update({int(second) + shift_s: int(number) for second, number in seconds.items()})
+            add_counts(self._seconds_of(str(kind), str(subject), str(text)), seconds, shift_s)
         self.streams.add(taken.get("streams", {}), shift_s)
         self.replies.add(taken.get("replies", {}))
         self.redirects.add(taken.get("redirects", []), shift_s)
@@ -604,7 +411,7 @@ class Evidence:
 
 def _count_bounded(counter: Counter[str], more: dict[str, int]) -> None:
     for name, count in more.items():
-        counter[name if name in counter or len(counter) < _ADDRESSES_KEPT else OTHERS] += count
+        counter[name if name in counter or len(counter) < ADDRESSES_KEPT else OTHERS] += count
 
 
 def _counts(given: dict[Any, Any]) -> dict[str, int]:
