@@ -44,6 +44,7 @@ from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK, UNKNOWN
+from swarmproof.records.measurements.latency_recorder import BY_CLIENT
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
@@ -175,8 +176,9 @@ class Recording:
 
     def _record(self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int) -> None:
         life = life_of(getcurrent())
-        recorder.latency.record(operation, intended_ns, call_ns, return_ns, outcome, sender_of(life, self.class_name))
-        recorder.latency.newest = None
+        recorder.latency.record(
+            operation, intended_ns, call_ns, return_ns, outcome, sender_of(life, self.class_name), BY_CLIENT
+        )
         count_request(life, operation, outcome, self.class_name)
         if outcome == OK:
             self._note_success(operation, call_ns, return_ns)

@@ -35,6 +35,7 @@ from swarmproof.load.timing.loop_watchers import before_poll
 from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.measurements.histogram import count_distinct
 from swarmproof.records.measurements.latency import OK
+from swarmproof.records.measurements.latency_recorder import BY_CLIENT
 from swarmproof.records.recorder import recorder
 
 LOOK_EVERY_S: Final = 0.25
@@ -131,10 +132,11 @@ class Tally:
         while self.returned and len(responses_ns) + (counts[0] if counts else 1) <= most:
             intended_ns, call_ns, return_ns = self.intended.pop(0), self.call.pop(0), self.returned.pop(0)
             for _ in range(counts.pop(0) if counts else 1):
-                recorder.latency.record(self.operation, intended_ns, call_ns, return_ns, OK, self._class_name)
+                recorder.latency.record(
+                    self.operation, intended_ns, call_ns, return_ns, OK, self._class_name, BY_CLIENT
+                )
                 responses_ns.append(return_ns - intended_ns)
         if responses_ns:
-            recorder.latency.newest = None
             self._count_for_class(len(responses_ns), return_ns)
         for response_ns in responses_ns:  # last, because a plugin's code may raise here
             length, self.lengths_sum = self.length + self.lengths_sum, 0  # Locust keeps only their sum

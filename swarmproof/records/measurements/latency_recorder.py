@@ -93,6 +93,11 @@ def listeners_in(delta: Delta) -> Delta | None:
     return {"clock": delta["clock"], "operations": operations}
 
 
+#: Who records an operation. A script may also fire Locust's event for it; see `LatencyRecorder.newest`.
+_BY_SCRIPT = 0
+BY_CLIENT = 1
+
+
 class LatencyRecorder:
     """Records times of operations in this process. Not thread-safe; greenlets are fine.
 
@@ -103,7 +108,7 @@ class LatencyRecorder:
         self._senders: dict[str, _Sender] = defaultdict(_Sender)
         self._span: tuple[int, int] | None = None
         #: The operation and response time of the last record, so that a script's event for it is not counted again.
-        #: Our clients clear it, because another user's request may have the same name and time.
+        #: None after a record of our own, because another user's request may have the same name and time.
         self.newest: tuple[str, int] | None = None
         #: When users are told to stop their waiting is over (ns); None while they are not.
         self.stopped_ns: int | None = None
@@ -120,11 +125,19 @@ class LatencyRecorder:
         return self._listeners
 
     def record(  # noqa: PLR0917 - calls with keywords are slower
-        self, operation: str, intended_ns: int, call_ns: int, return_ns: int, outcome: int = OK, sender: str = NO_SENDER
+        self,
+        operation: str,
+        intended_ns: int,
+        call_ns: int,
+        return_ns: int,
+        outcome: int = OK,
+        sender: str = NO_SENDER,
+        origin: int = _BY_SCRIPT,
     ) -> None:
-        """One ended operation; times are ``time.monotonic_ns()``."""
+        """One ended operation; times are ``time.monotonic_ns()``. Our own code passes `BY_CLIENT` as `origin`."""
+        took_ns = return_ns - intended_ns
+        self.newest = None if origin == BY_CLIENT else (operation, took_ns)
         if self.listeners_since_ns is not None and self._is_of_listener(call_ns):
-            self.newest = (operation, return_ns - intended_ns)
             self._listener_names.add(operation)
             self.listeners.record(operation, intended_ns, call_ns, return_ns, outcome)
             return
@@ -135,8 +148,6 @@ class LatencyRecorder:
             if len(seconds) >= _TAKEN_WITHIN:
                 seconds[next(reversed(seconds))].compact()
             second = seconds[number] = Second()
-        took_ns = return_ns - intended_ns
-        self.newest = (operation, took_ns)
         if outcome or took_ns >= WAIT_NS:
             # A failure says something about the time at which it was sent, however late that was.
             second.bursts.add(_ENDINGS[outcome], intended_ns if outcome in (OK, CANCELLED) else call_ns, return_ns)
@@ -156,8 +167,7 @@ class LatencyRecorder:
 
     def cancelled(self, operation: str, intended_ns: int, call_ns: int, now_ns: int, sender: str = NO_SENDER) -> None:
         """One whose user is stopped now, while it waits."""
-        self.record(operation, intended_ns, call_ns, now_ns, CANCELLED, sender)
-        self.newest = None
+        self.record(operation, intended_ns, call_ns, now_ns, CANCELLED, sender, BY_CLIENT)
         until_ns = now_ns if self.stopped_ns is None else min(now_ns, self.stopped_ns)
         if until_ns > intended_ns and not self._is_of_listener(call_ns):
             waits = self._senders[sender].waits[operation].setdefault(now_ns // NS_PER_S, Waits())

@@ -43,6 +43,7 @@ from swarmproof.load.locust_adapter.task_starts import lateness_ns, note_request
 from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
+from swarmproof.records.measurements.latency_recorder import BY_CLIENT
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.service.senders import NO_SENDER
@@ -422,9 +423,8 @@ def record_request(
         recorder.latency.record_untimed(operation, return_ns, outcome, sender)
     else:
         recorder.latency.record(
-            operation, return_ns - took_ns - late_ns, return_ns - took_ns, return_ns, outcome, sender
+            operation, return_ns - took_ns - late_ns, return_ns - took_ns, return_ns, outcome, sender, BY_CLIENT
         )
-        recorder.latency.newest = None
 
 
 @functools.cache
