@@ -1,6 +1,7 @@
 """Reads the events of a run while its processes append to their files."""
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -8,20 +9,19 @@ from typing import Any
 import msgpack
 
 from swarmproof.records.clocks import read_clocks
-from swarmproof.records.histories.events import SHORT_COMPLETE, SHORT_INVOKE, SUBJECT, RecordedEvent
-from swarmproof.records.histories.operations import COMPLETE, INVOKE, OK, HistoryError
+from swarmproof.records.histories.events import DecodingState, RecordedEvent, decode_events
+from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run_directory import RunDirectory
 
 
 @dataclass
 class _Position:
     read_bytes: int = 0
-    subjects: dict[int, list[Any]] = field(default_factory=dict)
-    in_flight: dict[int, tuple[Any, ...]] = field(default_factory=dict)
+    state: DecodingState = field(default_factory=DecodingState)
 
 
 class EventTail:
-    """Decodes each record once. Its events have only the fields up to `status`."""
+    """Decodes each record once."""
 
     def __init__(self, run: RunDirectory) -> None:
         self._run = run
@@ -37,25 +37,20 @@ class EventTail:
                 raise HistoryError(f"cannot follow {path}: {error}") from error
 
     def _read_file(self, path: Path, offset_ns: int) -> Iterator[RecordedEvent]:
-        position, process = self._positions.setdefault(path, _Position()), path.stem
-        size_bytes = path.stat().st_size
-        with path.open("rb") as file:
-            start_bytes = file.seek(position.read_bytes)
-            records = msgpack.Unpacker(file, raw=False, strict_map_key=False)
-            for form, number, *rest in records:
-                position.read_bytes = start_bytes + records.tell()
-                if form == SUBJECT:
-                    position.subjects[number] = rest[:3]
-                elif form == SHORT_INVOKE:
-                    client, subject, value, call_ns = rest
-                    position.in_flight[number] = client, *position.subjects[subject], value, call_ns
-                elif form == INVOKE:
-                    position.in_flight[number] = *rest[:5], rest[-1]
-                elif form in (COMPLETE, SHORT_COMPLETE):
-                    status, return_ns, answer = rest[:3] if form == COMPLETE else (OK, rest[0], None)
-                    client, model, what, key, value, call_ns = position.in_flight.pop(number)
-                    value = answer if status == OK and answer is not None else value
-                    times_ns = call_ns - offset_ns, return_ns - offset_ns
-                    yield RecordedEvent(process, client, model, what, key, value, *times_ns, status)
-                if position.read_bytes >= size_bytes:  # the writer may be faster than this loop
-                    return
+        position = self._positions.setdefault(path, _Position())
+        stream = nullcontext((path.stem, _new_records(path, position)))
+        return map(RecordedEvent._make, decode_events(stream, offset_ns, position.state, is_whole=False))
+
+
+def _new_records(path: Path, position: _Position) -> Iterator[Any]:
+    size_bytes = path.stat().st_size
+    with path.open("rb") as file:
+        start_bytes = file.seek(position.read_bytes)
+        records = msgpack.Unpacker(file, raw=False, strict_map_key=False)
+        for record in records:
+            is_header = not position.read_bytes
+            position.read_bytes = start_bytes + records.tell()
+            if not is_header:
+                yield record
+            if position.read_bytes >= size_bytes:  # the writer may be faster than this loop
+                return

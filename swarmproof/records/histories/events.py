@@ -16,6 +16,8 @@ Version 2 adds short forms, because decoding the same strings again and again is
 """
 
 from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -169,10 +171,38 @@ def invoked_workloads(path: Path) -> Iterator[tuple[str, int]]:
 
 
 def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[Any, ...]]:
-    """One loop without calls of its own, because it runs millions of times."""
-    in_flight: dict[int, tuple[Any, ...]] = {}
-    subjects: dict[int, tuple[Any, ...]] = {}
-    with salvaging(run, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as (process, records):
+    return decode_events(_salvaged(run, path), offset_ns, DecodingState(), is_whole=True)
+
+
+@contextmanager
+def _salvaged(run: RunDirectory, path: Path) -> Iterator[tuple[str, Iterable[Any]]]:
+    is_readable = False
+    with salvaging(run, path, HistoryError), read_stream(path, MAGIC, FORMAT_VERSION) as stream:
+        is_readable = True
+        yield stream
+    if not is_readable:
+        yield path.stem, ()
+
+
+@dataclass
+class DecodingState:
+    """What the earlier records of a file have left for its later ones."""
+
+    #: By id: the client, subject, value and time of each invocation without a completion.
+    in_flight: dict[int, tuple[Any, ...]] = field(default_factory=dict)
+    subjects: dict[int, tuple[Any, ...]] = field(default_factory=dict)
+
+
+def decode_events(
+    stream: AbstractContextManager[tuple[str, Iterable[Any]]], offset_ns: int, earlier: DecodingState, *, is_whole: bool
+) -> Iterator[tuple[Any, ...]]:
+    """Yield the fields of the events that a process's records complete; if `is_whole`, then also those left open.
+
+    `stream` gives the process and its records, and sees the errors: LookupError, TypeError, ValueError.
+    One loop without calls of its own, because it runs millions of times.
+    """
+    in_flight, subjects = earlier.in_flight, earlier.subjects
+    with stream as (process, records):
         for record in records:
             form = record[0]
             if form == SHORT_COMPLETE:
@@ -209,5 +239,7 @@ def _read_file(run: RunDirectory, path: Path, offset_ns: int) -> Iterator[tuple[
             if status == INFO:
                 end = None
             yield process, client, model, what, key, value, call, end, status, told, node, final, attempts, str(error)
+    if not is_whole:
+        return
     for client, (model, what, key, node, final), value, call in in_flight.values():
         yield RecordedEvent(process, client, model, what, key, value, call - offset_ns, node=node, final=final)

@@ -309,4 +309,4 @@ def test_a_file_of_events_can_be_followed_at_any_byte(tmp_path):
     for size in range(len(data) + 1):
         path.write_bytes(data[:size])
         seen += tail.read_new()
-    assert [event[:9] for event in seen] == [event[:9] for event in read_events(shop.run)]
+    assert seen == list(read_events(shop.run))
