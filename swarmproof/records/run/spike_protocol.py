@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 from typing import Final, TypeVar
 
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run_directory import RunDirectory, write_atomically
 from swarmproof.records.storage.json_record import JsonRecord
 
 #: These keep a typing error from flooding a host.
@@ -77,6 +77,4 @@ def _read(path: Path, kind: type[R]) -> R:
 
 
 def _write(path: Path, record: JsonRecord) -> None:
-    draft = path.with_suffix(".new")
-    draft.write_text(json.dumps(record.to_json()), "utf-8")
-    draft.replace(path)
+    write_atomically(path, json.dumps(record.to_json()))

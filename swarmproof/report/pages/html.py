@@ -101,6 +101,7 @@ def _without_plotly(contents: Contents) -> str:
     metric_columns, metric_rows = metric_table(contents.latency.metrics.all(), only_supported=True)
     remarks = [(_REMARKS[label], text) for label, text in summary.remarks if label in _REMARKS]
     unfolded = {election.fault for election in worst(contents.elections, BRIEF_ELECTIONS)}
+    command = reproduction(contents)
     return render(
         "run.html",
         contents=contents,
@@ -142,8 +143,8 @@ def _without_plotly(contents: Contents) -> str:
         ),
         violation_sections=violation_sections(contents),
         health_sections=[breaker_section(contents), targets_section(contents), generator_section(contents)],
-        command=reproduction(contents),
-        command_notes=repeat_notes(contents),
+        command=command,
+        command_notes=repeat_notes(contents, command),
         about=_about(contents),
         data=data,
         plotly_place=_PLOTLY_PLACE,

@@ -62,10 +62,10 @@ def repeat_command(contents: Contents) -> str:
     return shell_command(_masked(["swarmproof", *words[:end], *added, *words[end:]], info))
 
 
-def repeat_notes(contents: Contents) -> list[str]:
-    """Return what a repetition needs besides `repeat_command`."""
+def repeat_notes(contents: Contents, command: str) -> list[str]:
+    """Return what a repetition needs besides the `command` that `repeat_command` has returned."""
     info, invocation = contents.info, contents.info.invocation
-    notes = [f"Put the secret in place of {HIDDEN}."] * (HIDDEN in repeat_command(contents))
+    notes = [f"Put the secret in place of {HIDDEN}."] * (HIDDEN in command)
     if workers := _workers(info):
         notes.append(f"It waits for {some(workers, 'worker')}, started as before.")
     if invocation.variables:

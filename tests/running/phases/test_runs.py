@@ -5,7 +5,7 @@ import json
 import re
 import signal
 import urllib.request
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
@@ -14,7 +14,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.phases import BY_HAND, DEADLINE, DECIDED, PHASES, RUN_TIME
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+from swarmproof.targets.runtime.control import ControlError, ask
 from tests.load.timing.test_rate_shape import answers
 from tests.running.search.orders import write_plan
 from tests.support.console import assert_exit
@@ -27,6 +28,11 @@ KILL = "kill shop @3s restart 0.2s"
 
 def latest(folder):
     return RunDirectory.open(folder / "runs/latest")
+
+
+def current_phase(folder):
+    with suppress(RunDirectoryError, ControlError):  # the run has not begun
+        return ask(latest(folder), {"command": "status"})["phase"].get("name")
 
 
 def has_ended_early(run):
@@ -94,10 +100,9 @@ def test_a_run_time_keeps_its_meaning(tmp_path):
 @pytest.mark.extended
 def test_ctrl_c_is_an_early_end(tmp_path):
     with closing(Command("run", write_plan(tmp_path, "safe"), "--fault", KILL, directory=tmp_path)) as command:
-        command.read_until("must recover by")
+        wait_until(lambda: current_phase(tmp_path) == DEADLINE, "the recovery deadline's phase", 90)
         command.signal(signal.SIGINT)
-        command.read_until("report ")
-        command.wait(60)
+        command.wait(90)
     assert (read_run_info(latest(tmp_path)).ending.cause, has_ended_early(latest(tmp_path))) == (BY_HAND, True)
 
 
