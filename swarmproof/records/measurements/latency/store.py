@@ -146,7 +146,8 @@ class LatencyStore(LatencyFigures):
                 stored = to_bytes(packed, int(second) + exact_ns / NS_PER_S)
                 row = (ok, failed, unknown, cancelled), checked(response), checked(service), stored
                 without_response = sum(burst[1] for burst in packed if burst[0] == Ending.NO_RESPONSE)
-                self.rows.add_without_response(operation, without_response, sender)
+                if without_response:
+                    self.rows.add_without_response(operation, without_response, sender)
                 self._add_row(operation, at_s, row, not without_response, sender)
                 if not has_span:  # written before there were spans
                     self.samples_ns = joined(self.samples_ns, (at_s * NS_PER_S, (at_s + 1) * NS_PER_S))
