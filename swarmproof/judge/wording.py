@@ -1,5 +1,7 @@
 """Numbers and durations in the sentences of findings."""
 
+from swarmproof.core.units import NS_PER_S
+
 
 def grouped(number: int) -> str:
     """Separate the thousands: 118 204."""
@@ -23,3 +25,8 @@ def lasting(time_ns: int) -> str:
             units = time_ns / unit_ns
             return f"{units:.{2 if units < 9.995 else 1 if units < 99.95 else 0}f} {unit}"
     return f"{time_ns} ns"
+
+
+def lasting_s(time_s: float) -> str:
+    """As `lasting`, for seconds."""
+    return lasting(round(time_s * NS_PER_S))

@@ -22,10 +22,9 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
-from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.limit_language.limit_names import find_metric, name_note
 from swarmproof.judge.limit_language.statistics import Statistic, statistic_named
-from swarmproof.judge.wording import lasting
+from swarmproof.judge.wording import lasting_s
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.measurements.latency import LatencyStore
 
@@ -174,7 +173,7 @@ class Limit:
         There are more digits if they are needed to show on which side of the limit the value is.
         """
         if self.unit in UNITS_S and self.metric not in NOT_TIMES and 1e-6 <= measured < math.inf:
-            time = f"{measured:.2f} s" if self.metric == RECOVERY else lasting(round(measured * NS_PER_S))
+            time = f"{measured:.2f} s" if self.metric == RECOVERY else lasting_s(measured)
             digits, unit = time.split()
             rounded = round(float(digits) * UNITS_S[unit], 9)
             if rounded != round(self.value, 9) and self.holds(rounded) == self.holds(measured):

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.message import Message
-from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.outages import how_to_decide, late_recovery
@@ -15,7 +14,8 @@ from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
-from swarmproof.judge.verdict import INVALID, UNKNOWN, lasting
+from swarmproof.judge.verdict import INVALID, UNKNOWN
+from swarmproof.judge.wording import lasting_s
 
 _ADD_CAPACITY: Final = "add capacity, or let the server refuse excess load"
 _WITHOUT_FAULT: Final = "run the same load without the fault, to see whether it slows down anyway"
@@ -49,7 +49,7 @@ def slowdown_findings(case: Case) -> Iterator[Finding]:
 
 
 def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
-    times = f"p50 {_time_text(slow.slow_s)}, against {_time_text(slow.usual_s)} before"
+    times = f"p50 {lasting_s(slow.slow_s)}, against {lasting_s(slow.usual_s)} before"
     end = end_in_words(impact)
     when = "at the end of the load" if slow.after_s is None else f"more than {impact.bound_s:g} s after {end}"
     if slow.doubt == SlowdownDoubt.MINORITY:
@@ -79,7 +79,3 @@ def _describe(case: Case, impact: Impact, slow: Slowdown) -> Message:
         "see in the server's log why it is still slow; if such times are acceptable, "
         f"set slowdown_factor = {math.ceil(_MARGIN * slow.slow_s / slow.usual_s)} under [evidence]",
     )
-
-
-def _time_text(time_s: float) -> str:
-    return lasting(round(time_s * NS_PER_S))
