@@ -21,7 +21,7 @@ from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
 from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
-from swarmproof.records.tracking.redirect_hops import FOLLOWING, count_hop
+from swarmproof.records.tracking.redirect_steps import FOLLOWING, count_step
 from swarmproof.records.tracking.stream_life import never_began
 from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.checks import judge
@@ -306,10 +306,10 @@ class FastHttpSession(SessionState):
                 never_began(recording.operation(manner.name), intended_ns, monotonic_ns(), is_timeout=True)
             raise
         finally:
-            if trip.history and (hop := FOLLOWING.pop(getcurrent(), None)):
+            if trip.history and (step := FOLLOWING.pop(getcurrent(), None)):
                 status = response.status_code if response is not None else None if failure is None else 0
-                if end := hop.end(status):
-                    count_hop(recording.operation(manner.name), hop, end)
+                if end := step.end(status):
+                    count_step(recording.operation(manner.name), step, end)
             for why in trip.resends:
                 observe_resend(recording.operation(manner.name), why)
         return_ns = trip.return_ns or monotonic_ns()
@@ -339,7 +339,7 @@ class FastHttpSession(SessionState):
                     asked.url, location or trip.last[0].url, is_read=asked.method == "GET"
                 )
                 if trip.history and asked.method != "GET":
-                    passed = [hop.url for hop, _ in trip.history[1:]] + [trip.last[0].url] * bool(location)
+                    passed = [step.url for step, _ in trip.history[1:]] + [trip.last[0].url] * bool(location)
                     response.diverted_to = with_passed_pages(response.diverted_to, asked.url, passed)
         response.sent_data = trip.sent
         if trip.streams and response.error is not None and not (response.is_streamed and response.ok):

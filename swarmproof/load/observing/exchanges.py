@@ -18,7 +18,7 @@ from swarmproof.core.redaction.names import is_distinctive, is_secret, looks_ran
 from swarmproof.core.redaction.patterns import hide
 from swarmproof.core.redaction.urls import tokens_in_path
 from swarmproof.load.locust_adapter.frames import response_of_event
-from swarmproof.load.locust_adapter.http_clients.in_flight import failed_hop_of
+from swarmproof.load.locust_adapter.http_clients.in_flight import failed_step_of
 from swarmproof.load.locust_adapter.http_clients.responses import reason_phrase, received_body, sent_head, sent_line
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply
 from swarmproof.records.examples.described_failure import DescribedFailure
@@ -80,7 +80,7 @@ class RawExchange:
         # The class is asked, because a proxy object has every attribute, and calling one may send a request.
         self._is_ours = hasattr(type(response), "received_body")
         self._is_http = self._is_ours or _is_stock_response(response)
-        self._failed_hop = failed_hop_of(response) if self._is_http else None
+        self._failed_step = failed_step_of(response) if self._is_http else None
         #: An RPC reply as it arrived.
         self._message = attribute_of(response, "received_message")
         if not isinstance(self._message, str | bytes | bytearray | dict | list | tuple):
@@ -135,29 +135,29 @@ class RawExchange:
         """The script can give a `ServerError` any data, such as an array that cannot be compared."""
         return (isinstance(self._failure, DescribedFailure) and attribute_of(self._failure, "error_payload")) or default
 
-    def _hops(self) -> list[Any]:
+    def _steps(self) -> list[Any]:
         """Return the responses whose requests are known, those that redirected first."""
         responses = [*(getattr(self._response, "history", None) or ()), self._response] if self._is_http else []
         return [response for response in responses if getattr(response, "request", None) is not None]
 
     def _requests(self) -> list[tuple[str, str]]:
-        """Return the method and URL of each hop."""
-        hops = self._hops()
-        requests = [(str(hop.request.method), str(hop.request.url)) for hop in hops]
-        if hops and (line := sent_line(hops[0])) and (len(hops) > 1 or "?" in line[1]):
-            scheme, host, _ = hops[0].request.original_origin
+        """Return the method and URL of each step."""
+        steps = self._steps()
+        requests = [(str(step.request.method), str(step.request.url)) for step in steps]
+        if steps and (line := sent_line(steps[0])) and (len(steps) > 1 or "?" in line[1]):
+            scheme, host, _ = steps[0].request.original_origin
             requests[0] = line[0], f"{scheme}://{host}{_ORIGIN.sub('', line[1])}"
         return requests
 
     @property
     def origin(self) -> str:
         """The scheme and host of the last HTTP request, or ""."""
-        found = _ORIGIN.match(str(hops[-1].request.url)) if (hops := self._hops()) else None
+        found = _ORIGIN.match(str(steps[-1].request.url)) if (steps := self._steps()) else None
         return found[0] if found else ""
 
     @property
     def body(self) -> Any:
-        return hops[0].request.body if (hops := self._hops()) else self._sent
+        return steps[0].request.body if (steps := self._steps()) else self._sent
 
     @property
     def is_stripped(self) -> bool:
@@ -178,17 +178,17 @@ class RawExchange:
         if self._is_ours and (sent := getattr(response, "sent_data", b"")) and not response.history:
             return str(sent[:_PAGE_CHARS], "utf-8", "replace")
         return "".join(
-            f"{hop.request.url} {_sent_head(hop) or hop.request.headers} "
-            + text_of(hop.request.body, str)[:_PAGE_CHARS]
-            for hop in self._hops()
+            f"{step.request.url} {_sent_head(step) or step.request.headers} "
+            + text_of(step.request.body, str)[:_PAGE_CHARS]
+            for step in self._steps()
         )
 
     def credentials(self) -> Credentials:
-        hops = self._hops()
+        steps = self._steps()
         found = Credentials.of_request(
             [self._target, *(url for _, url in self._requests())],
-            [pair for hop in hops for pair in (*_request_headers(hop), *_pairs(hop.headers))] or self._metadata(),
-            [self._sent, *(hop.request.body for hop in hops)],
+            [pair for step in steps for pair in (*_request_headers(step), *_pairs(step.headers))] or self._metadata(),
+            [self._sent, *(step.request.body for step in steps)],
         )
         found = Credentials([*self._redirect_tokens(), *found.values])
         if not isinstance(self._failure, DescribedFailure):
@@ -199,15 +199,15 @@ class RawExchange:
         """Return the tokens in the paths that the server has chosen, unless the script's own URL has them too."""
         if not (urls := [url for _, url in self._requests()]):
             return []
-        asked = self._name if self._may_lack_first_hop() else urls[0]
-        urls += [_header(hop, "location") for hop in self._hops() if 300 <= (hop.status_code or 0) < 400]
+        asked = self._name if self._may_lack_first_step() else urls[0]
+        urls += [_header(step, "location") for step in self._steps() if 300 <= (step.status_code or 0) < 400]
         paths = (_ORIGIN.sub("", url).partition("?")[0] for url in urls)
         return [token for path in paths for token in tokens_in_path(path) if token not in asked]
 
-    def _may_lack_first_hop(self) -> bool:
+    def _may_lack_first_step(self) -> bool:
         """Locust's clients keep only the last request after an error, FastHttpUser also after a bad status."""
         response = self._response
-        if len(self._hops()) > 1:
+        if len(self._steps()) > 1:
             return False
         if isinstance(response, FastResponse):
             return bool(getattr(response.request, "unverifiable", True))  # urllib's word for redirected
@@ -223,8 +223,8 @@ class RawExchange:
 
     def redacted(self, credentials: Credentials, *, is_detailed: bool = False) -> Exchange:
         chars = DETAILED_CHARS if is_detailed else REPLY_CHARS
-        hops = self._hops()
-        sent_headers = _request_headers(hops[-1]) if hops else self._metadata()
+        steps = self._steps()
+        sent_headers = _request_headers(steps[-1]) if steps else self._metadata()
         reply_headers = _pairs(self._response.headers) if self._is_http else []
         ids = {value: name for name, value in (*reply_headers, *sent_headers) if _ID_HEADER.fullmatch(name)}
         if self._request_id is not None:
@@ -238,8 +238,8 @@ class RawExchange:
 
         requests = self._requests()
         lines = dict.fromkeys(_request_line(*request, credentials) for request in (*requests[:1], *requests[-1:]))
-        if hop := self._failed_hop:
-            lines = dict.fromkeys([f"{self._method} {self._name}", *lines] if self.status else [*lines, hop.line])
+        if step := self._failed_step:
+            lines = dict.fromkeys([f"{self._method} {self._name}", *lines] if self.status else [*lines, step.line])
         body = self.body if is_detailed else None
         return Exchange(
             request=line(" -> ".join(lines) or f"{self._method} {self._name}"),
@@ -300,14 +300,14 @@ def _is_stock_response(response: Any) -> bool:
     if not isinstance(response, Response | FastResponse):
         return False
     try:
-        for hop in (*(getattr(response, "history", None) or ()), response):
-            if hasattr(hop, "no_such_part"):  # with such a `__getattr__`, optional parts cannot be looked for
+        for step in (*(getattr(response, "history", None) or ()), response):
+            if hasattr(step, "no_such_part"):  # with such a `__getattr__`, optional parts cannot be looked for
                 return False
-            request = getattr(hop, "request", None)
+            request = getattr(step, "request", None)
             if request is not None and not all(hasattr(request, name) for name in ("method", "url", "body")):
                 return False
-            headers = hop.headers, None if request is None else request.headers
-            if not isinstance(hop.status_code, int | None) or not all(hasattr(one or {}, "items") for one in headers):
+            headers = step.headers, None if request is None else request.headers
+            if not isinstance(step.status_code, int | None) or not all(hasattr(one or {}, "items") for one in headers):
                 return False
     except Exception:
         return False

@@ -42,7 +42,7 @@ from swarmproof.load.startup.jobs import TryJob
 from swarmproof.load.startup.profiles import profile_of
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.service.rhythm import LONG_NS
-from swarmproof.records.tracking.redirect_hops import FOLLOWING
+from swarmproof.records.tracking.redirect_steps import FOLLOWING
 from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.records.tracking.stream_life import open_streams
 
@@ -240,8 +240,8 @@ class ClassRehearsal:
             return
         step.result.may_need_others = is_idle
         overslept = f"was stopped after sleeping for {step.slept_s:.0f} s; if it needs longer, raise --task-timeout"
-        if hop := FOLLOWING.get(greenlet):
-            lines = [f"its request was redirected, and {hop.line} got no reply", *lines]
+        if redirect := FOLLOWING.get(greenlet):
+            lines = [f"its request was redirected, and {redirect.line} got no reply", *lines]
         if not step.has_overslept:
             step.fail("\n".join([f"did not return within {limit} (--task-timeout), and was stopped", *lines]))
         elif step.is_task:  # a task may loop for the whole run, whereas a hook must end

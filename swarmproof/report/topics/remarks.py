@@ -13,7 +13,7 @@ from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.judge.verdict import NO_WRITE_CHECKED
 from swarmproof.records.run.load_info import LoadInfo
-from swarmproof.records.service.hop_counts import HopEnd
+from swarmproof.records.service.redirect_counts import StepEnd
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 from swarmproof.report.result import Result
@@ -54,7 +54,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
         "example": [_example(contents, problems)],
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
         "failed": [] if are_failures_stated else _failed_requests(contents, 2 if problems or has_other_failures else 1),
-        "redirect": list(islice(bad_hops(contents), 2)),
+        "redirect": list(islice(bad_redirects(contents), 2)),
         "observed": _by_kind([finding for finding in untold if finding.effect == NOTED]),
         "script": [] if is_script_blamed or _are_exceptions_from_faults(contents) else [_exceptions(load)],
         "cause": [check.explanation.sentence for check in contents.stored.checks if not check.explanation.next_step],
@@ -116,14 +116,14 @@ def _failed_requests(contents: Contents, shown: int) -> list[str]:
     return texts
 
 
-def bad_hops(contents: Contents) -> Iterator[str]:
-    """A slow hop matters only in an outage, and a failed one unless the script has accepted its status."""
+def bad_redirects(contents: Contents) -> Iterator[str]:
+    """A slow step matters only in an outage, and a failed one unless the script has accepted its status."""
     liveness = contents.stored.check("liveness").facts
     in_outage = {row.name for row in liveness.requests if row.outage_s}
     failed = {f"{row.type} {row.operation}" for row in contents.info.load.errors}
-    for hop, number in contents.latency.evidence.hops.most_common():
-        if hop.end is HopEnd.HUNG or hop.operation in (in_outage if hop.end is HopEnd.SLOW else failed):
-            yield f"{count(number)} × {hop.operation} was redirected, and then {hop.request} {hop.end}"
+    for step, number in contents.latency.evidence.redirect_steps.most_common():
+        if step.end is StepEnd.HUNG or step.operation in (in_outage if step.end is StepEnd.SLOW else failed):
+            yield f"{count(number)} × {step.operation} was redirected, and then {step.request} {step.end}"
 
 
 def _reply_before_exception(contents: Contents) -> str:

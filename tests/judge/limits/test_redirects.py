@@ -217,11 +217,11 @@ def test_the_bounds_enclose_whatever_the_page_would_have_taken(reached, diverted
 )
 def test_kinds_of_redirects(name, statuses, location, kind):
     url = f"http://shop{name.split()[1]}"
-    hops = [SimpleNamespace(status_code=status, headers={"location": location}) for status in statuses]
-    assert redirect_kind(name, url, SimpleNamespace(status_code=200, history=hops)) is kind
-    if hops:
-        hops[-1].history = hops[:-1]  # not followed
-        assert redirect_kind(name, url, hops[-1]) is kind
+    steps = [SimpleNamespace(status_code=status, headers={"location": location}) for status in statuses]
+    assert redirect_kind(name, url, SimpleNamespace(status_code=200, history=steps)) is kind
+    if steps:
+        steps[-1].history = steps[:-1]  # not followed
+        assert redirect_kind(name, url, steps[-1]) is kind
 
 
 @pytest.mark.parametrize(
@@ -234,6 +234,6 @@ def test_kinds_of_redirects(name, statuses, location, kind):
         ("GET /", ["/enter?back=/", "http://shop/", "/home"], RedirectKind.FROM_ROOT),
     ],
 )
-def test_each_hop_counts_for_the_kind(name, locations, kind):
-    hops = [SimpleNamespace(status_code=302, headers={"location": location}) for location in locations]
-    assert redirect_kind(name, f"http://shop{name.split()[1]}", SimpleNamespace(status_code=200, history=hops)) is kind
+def test_each_step_counts_for_the_kind(name, locations, kind):
+    steps = [SimpleNamespace(status_code=302, headers={"location": location}) for location in locations]
+    assert redirect_kind(name, f"http://shop{name.split()[1]}", SimpleNamespace(status_code=200, history=steps)) is kind

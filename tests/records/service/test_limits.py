@@ -7,7 +7,6 @@ import pytest
 
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.service.class_service import ClassService
-from swarmproof.records.service.hop_counts import BadHop, HopCounts, HopEnd
 from swarmproof.records.service.interruptions import (
     Folder,
     Interruption,
@@ -15,6 +14,7 @@ from swarmproof.records.service.interruptions import (
     InterruptionKind,
     Interruptions,
 )
+from swarmproof.records.service.redirect_counts import BadStep, StepCounts, StepEnd
 from swarmproof.records.service.routes import NEW_PAGES, Redirects
 from tests.records.service.process import ns, reply
 
@@ -71,11 +71,11 @@ def test_redirects_beyond_the_limit_are_counted_without_their_page():
     assert (redirects.seconds["GET /", "/0"], redirects.seconds["GET /", NEW_PAGES]) == ({1: 1}, {1: 10})
 
 
-def test_a_known_hop_is_still_counted_at_the_limit():
-    counts, hops = HopCounts(), [BadHop("GET /", f"GET /{number}", HopEnd.FAILED) for number in range(300)]
-    for hop in (*hops, hops[0]):
-        counts.count(hop)
-    assert (len(counts.most_common()), counts.most_common()[0]) == (200, (hops[0], 2))
+def test_a_known_step_is_still_counted_at_the_limit():
+    counts, steps = StepCounts(), [BadStep("GET /", f"GET /{number}", StepEnd.FAILED) for number in range(300)]
+    for step in (*steps, steps[0]):
+        counts.count(step)
+    assert (len(counts.most_common()), counts.most_common()[0]) == (200, (steps[0], 2))
 
 
 @pytest.mark.parametrize("order", [1, -1])

@@ -15,7 +15,7 @@ from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import DROPPED
 from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.records.tracking.call_log import LISTENERS, log_for
-from swarmproof.records.tracking.redirect_hops import FOLLOWING, Hop
+from swarmproof.records.tracking.redirect_steps import FOLLOWING, RedirectStep
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text
@@ -119,7 +119,7 @@ class RoundTrips:
             try:
                 if isinstance(begun, RequestFailure):
                     raise begun
-                answer = begun or self._hop(trip, template, body)
+                answer = begun or self._step(trip, template, body)
             except (ReplyTimeout, ConnectionLost) as failure:
                 if trip.retries <= 0 or template.method not in REPEATABLE:
                     raise
@@ -139,7 +139,7 @@ class RoundTrips:
             trip.history.append((template, answer))
             template, body = trip.last = self._redirected(template, body, answer)
             fields = template.method, template.url, monotonic_ns(), ()
-            FOLLOWING[getcurrent()] = tuple.__new__(Hop, fields)  # without the constructor's Python frame
+            FOLLOWING[getcurrent()] = tuple.__new__(RedirectStep, fields)  # without the constructor's Python frame
 
     def _redirected(self, template: Template, body: Body, answer: Answer) -> tuple[Template, Body]:
         """The request that the server asks for instead."""
@@ -164,7 +164,7 @@ class RoundTrips:
         found = self._encoder.template(method, url, headers | dict.fromkeys(dropped), authorization=own_login)
         return found, body
 
-    def _hop(self, trip: Trip, template: Template, body: Body) -> Answer:
+    def _step(self, trip: Trip, template: Template, body: Body) -> Answer:
         """One request and its response."""
         assert template.address is not None
         connections = self.pool.to(template.address)

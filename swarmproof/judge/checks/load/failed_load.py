@@ -91,7 +91,9 @@ class FailedLoad:
         for user_class in (row for row in self._classes if row.name not in holding):
             if names := self._why_class_failed(user_class, expected):
                 reported.update(user_class.recorded.requests)
-                what = "got no reply" if self._only_waited(names) and not self._failing_hop(names) else "never worked"
+                what = (
+                    "got no reply" if self._only_waited(names) and not self._failing_redirect(names) else "never worked"
+                )
                 text = f"{user_class.name} {what}: {self._describe(names, user_class.recorded.requests)}"
                 next_step = self._remedy(user_class.name) or self._next_step(names, self._subjects(names))
                 yield Observation(FAILED_CLASS, user_class.name, text, next_step=next_step)
@@ -198,7 +200,7 @@ class FailedLoad:
         step = self._next_step(names, subjects, self._limit_option()) if unexpected else ""
         for failure in failures:
             who = f" for {failure.class_name}" if failure.class_name else ""
-            is_unanswered = self._only_waited(failure.names) and not self._failing_hop(failure.names)
+            is_unanswered = self._only_waited(failure.names) and not self._failing_redirect(failure.names)
             what = "got no reply" if is_unanswered else "never succeeded"
             text = f"{failure.subject} {what}{who} in {grouped(failure.attempts)} attempts"
             if failure.names[1:] and _folded_row(failure.subject) in self._all:
@@ -267,7 +269,7 @@ class FailedLoad:
         if self._only_waited(names):
             return (
                 f"if {name_some(subjects, 2)} is meant to wait, as a long poll is, run longer than it waits or add "
-                f"{tolerances}; otherwise look up {self._failing_hop(names) or 'it'} in {SERVER_LOG}"
+                f"{tolerances}; otherwise look up {self._failing_redirect(names) or 'it'} in {SERVER_LOG}"
             )
         if all(map(is_folded, subjects)):
             return f"{ADVICE}; if these failures are expected, add {tolerances}"
@@ -301,12 +303,12 @@ class FailedLoad:
         return f"{name_some(self._subjects(names), 2)} had no success in {attempts}: {self._usual_error(names)}"
 
     def _usual_error(self, names: Collection[str] | None) -> str:
-        hop = self._failing_hop(names or self._all)
-        return (f"after a redirect to {hop}, " if hop else "") + self._usual_message(names)
+        redirect = self._failing_redirect(names or self._all)
+        return (f"after a redirect to {redirect}, " if redirect else "") + self._usual_message(names)
 
-    def _failing_hop(self, names: Collection[str]) -> str:
+    def _failing_redirect(self, names: Collection[str]) -> str:
         attempts = sum(self._attempts(name, self._latency.outcomes(name)) for name in names)
-        return self._latency.evidence.hops.to_blame(names, attempts)
+        return self._latency.evidence.redirect_steps.to_blame(names, attempts)
 
     def _usual_message(self, names: Collection[str] | None) -> str:
         errors = [row for row in self._case.info.load.errors if names is None or f"{row.type} {row.operation}" in names]

@@ -52,7 +52,7 @@ from swarmproof.records.tracking.call_outcomes import READING
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
-from swarmproof.records.tracking.redirect_hops import FOLLOWING, Hop, count_hop
+from swarmproof.records.tracking.redirect_steps import FOLLOWING, RedirectStep, count_step
 from swarmproof.records.tracking.stream_life import leave_all, never_began
 from swarmproof.records.tracking.user_life import count_foreign_request, life_of, sender_of
 
@@ -95,8 +95,8 @@ _is_tracking = False
 _request_event: EventHook | None = None
 #: The attribute of a response in `ControlCounts.withheld`, until its block ends: whether it had an error.
 _WITHHELD: Final = "_swarmproof_withheld"
-#: The attribute of a response whose last `Hop` went wrong. A with-block reports it after the request has ended.
-_LAST_HOP: Final = "_swarmproof_hop"
+#: The attribute of a response whose last redirect went wrong. A with-block reports it after the request has ended.
+_LAST_STEP: Final = "_swarmproof_step"
 
 
 def mark_reported(greenlet: Any = None) -> bool:
@@ -127,7 +127,7 @@ def cancel_remaining() -> None:
 def _cancel(greenlet: Any) -> None:
     if request := _in_flight.pop(greenlet, None):
         operation = request.operation()
-        _end_hop(greenlet, request, None)
+        _end_step(greenlet, request, None)
         control_counts.sent += 1
         recorder.evidence.heard.add(operation)
         due_ns = request.call_ns - note_request(greenlet, request.call_ns)
@@ -180,7 +180,7 @@ def _tracking_request(request: Callable[..., Any]) -> Callable[..., Any]:
         finally:
             _in_flight.pop(greenlet, None)
             if FOLLOWING and greenlet in FOLLOWING:
-                _end_hop(greenlet, sent, response)
+                _end_step(greenlet, sent, response)
             LATEST_REPLY.keep((greenlet, method, name or url, sent.call_ns, None if is_streamed else response))
             self._idle_since_ns = time.monotonic_ns()
             if _failed_attempts and (failed := _failed_attempts.pop(greenlet, None)):
@@ -213,22 +213,22 @@ def _record_resends(sent: _Request, response: Any, failed: list[str]) -> None:
 
 
 @bookkeeping
-def _end_hop(greenlet: Any, sent: _Request, response: Any) -> None:
+def _end_step(greenlet: Any, sent: _Request, response: Any) -> None:
     status = None if response is None else response.status_code or 0
-    if (hop := FOLLOWING.pop(greenlet, None)) and (end := hop.end(status)):
-        count_hop(sent.operation(), hop, end)
+    if (step := FOLLOWING.pop(greenlet, None)) and (end := step.end(status)):
+        count_step(sent.operation(), step, end)
         if isinstance(response, fasthttp.ResponseContextManager):  # a copy of the event's response
-            setattr(response.request_meta["response"], _LAST_HOP, hop)
+            setattr(response.request_meta["response"], _LAST_STEP, step)
 
 
-def failed_hop_of(response: Any) -> Hop | None:
+def failed_step_of(response: Any) -> RedirectStep | None:
     """Return the redirect in which a request of FastHttpUser has failed. Its response knows only one of the two."""
     if (
         not isinstance(response, fasthttp.FastResponse | fasthttp.ErrorResponse)
         or 0 < (response.status_code or 0) < 400
     ):
         return None
-    return getattr(response, _LAST_HOP, None) or FOLLOWING.get(getcurrent())
+    return getattr(response, _LAST_STEP, None) or FOLLOWING.get(getcurrent())
 
 
 def _tracking_redirect(rebuild_auth: Callable[..., Any]) -> Callable[..., Any]:
@@ -237,8 +237,10 @@ def _tracking_redirect(rebuild_auth: Callable[..., Any]) -> Callable[..., Any]:
     def tracked(self: Any, prepared_request: Any, response: Any) -> Any:
         if (greenlet := getcurrent()) in _in_flight:
             earlier = FOLLOWING[greenlet].history if greenlet in FOLLOWING else ()
-            history = earlier if response in earlier else (*earlier, response)  # later hops are prepared twice
-            FOLLOWING[greenlet] = Hop(prepared_request.method, prepared_request.url, time.monotonic_ns(), history)
+            history = earlier if response in earlier else (*earlier, response)  # later steps are prepared twice
+            FOLLOWING[greenlet] = RedirectStep(
+                prepared_request.method, prepared_request.url, time.monotonic_ns(), history
+            )
         return rebuild_auth(self, prepared_request, response)
 
     return tracked
@@ -248,18 +250,18 @@ def _tracking_fast_redirect(redirect: Callable[..., Any]) -> Callable[..., Any]:
     def tracked(self: Any, *arguments: Any, **named: Any) -> None:
         redirect(self, *arguments, **named)
         if (greenlet := getcurrent()) in _in_flight:
-            FOLLOWING[greenlet] = Hop(self.method, str(self.url), time.monotonic_ns())
+            FOLLOWING[greenlet] = RedirectStep(self.method, str(self.url), time.monotonic_ns())
 
     return tracked
 
 
 def _keeping_history(initialize: Callable[..., Any]) -> Callable[..., Any]:
-    """Locust makes this response after an error. Without a history, it would name the request after its last hop."""
+    """Locust makes this response after an error. Without a history, it would name the request after its last step."""
 
     def tracked(self: Any, *arguments: Any, **named: Any) -> None:
         initialize(self, *arguments, **named)
-        if hop := FOLLOWING.get(getcurrent()):
-            self.history = list(hop.history)
+        if step := FOLLOWING.get(getcurrent()):
+            self.history = list(step.history)
 
     return tracked
 

@@ -34,8 +34,8 @@ from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.control_counts import CountsByProcess
 from swarmproof.records.service.diverted_samples import DivertedSamples
-from swarmproof.records.service.hop_counts import HopCounts
 from swarmproof.records.service.interruptions import Interruptions
+from swarmproof.records.service.redirect_counts import StepCounts
 from swarmproof.records.service.reply_gaps import ReplyGaps
 from swarmproof.records.service.routes import Redirects
 
@@ -112,7 +112,7 @@ class Evidence:
         self.redirects = Redirects()
         self.replies = ReplyGaps()
         self.diverted_samples = DivertedSamples()
-        self.hops = HopCounts()
+        self.redirect_steps = StepCounts()
         self.stalls = Stalls()
         self.lateness = Lateness()
         self.counts = CountsByProcess()
@@ -326,9 +326,11 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
-        for name in ("streams", "load", "interruptions", "redirects", "diverted_samples", "hops", "counts", "lateness"):
+        for name in ("streams", "load", "interruptions", "redirects", "diverted_samples", "counts", "lateness"):
             if part := getattr(self, name).take():
                 taken[name] = part
+        if redirect_steps := self.redirect_steps.take():
+            taken["hops"] = redirect_steps  # the key of release 0.6.0
         if replies := self.replies.take():
             taken["replies"] = replies
         if self.load.unattributed:
@@ -375,7 +377,7 @@ class Evidence:
         self.replies.add(taken.get("replies", {}))
         self.redirects.add(taken.get("redirects", []), shift_s)
         self.diverted_samples.add(taken.get("diverted_samples", []), shift_s)
-        self.hops.add(taken.get("hops", ()))
+        self.redirect_steps.add(taken.get("hops", ()))
         self.counts.add(taken.get("counts", {}))
         self.load.unattributed += int(taken.get("unattributed", 0))
         self.refused.update(_counts(taken.get("refused", {})))

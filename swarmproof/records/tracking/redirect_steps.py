@@ -11,14 +11,14 @@ from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.measurements.request_names import without_ids
 from swarmproof.records.recorder import recorder
-from swarmproof.records.service.hop_counts import BadHop, HopEnd
+from swarmproof.records.service.redirect_counts import BadStep, StepEnd
 
 #: A shorter wait is no hang, even if the end of the load cuts it off.
 _HANGS_NS: Final = NS_PER_S
 _AROUND_PATH: Final = re.compile(r"^\w+://[^/?#]*|[?#;].*", re.DOTALL)
 
 
-class Hop(NamedTuple):
+class RedirectStep(NamedTuple):
     """A request that a redirect has asked for."""
 
     method: str
@@ -32,19 +32,19 @@ class Hop(NamedTuple):
         """Its method and path. The server has chosen the URL, so any parameter may be a credential."""
         return f"{self.method} {without_tokens(_AROUND_PATH.sub('', redact(self.url))) or '/'}"[:TEXT_KEPT]
 
-    def end(self, status: int | None) -> HopEnd | None:
+    def end(self, status: int | None) -> StepEnd | None:
         """Return what went wrong, if anything. `status` is 0 after an error, and None if the wait was cut off."""
         if status is not None and not 0 < status < 400:
-            return HopEnd.FAILED
+            return StepEnd.FAILED
         if monotonic_ns() - self.began_ns < _HANGS_NS:
             return None
-        return HopEnd.SLOW if status else HopEnd.HUNG
+        return StepEnd.SLOW if status else StepEnd.HUNG
 
 
 #: By greenlet. The client removes the entry when the script's request ends.
-FOLLOWING: Final[dict[Any, Hop]] = {}
+FOLLOWING: Final[dict[Any, RedirectStep]] = {}
 
 
 @bookkeeping
-def count_hop(operation: str, hop: Hop, end: HopEnd) -> None:
-    recorder.evidence.hops.count(BadHop(operation, without_ids(hop.line), end))
+def count_step(operation: str, step: RedirectStep, end: StepEnd) -> None:
+    recorder.evidence.redirect_steps.count(BadStep(operation, without_ids(step.line), end))

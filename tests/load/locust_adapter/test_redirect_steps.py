@@ -1,4 +1,4 @@
-"""Each HTTP client names the hop of a redirect that hung or failed, under the script's request."""
+"""Each HTTP client names the step of a redirect that hung or failed, under the script's request."""
 
 import subprocess
 import sys
@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from swarmproof.records.service.hop_counts import BadHop, HopCounts, HopEnd
-from swarmproof.records.tracking.redirect_hops import Hop
+from swarmproof.records.service.redirect_counts import BadStep, StepCounts, StepEnd
+from swarmproof.records.tracking.redirect_steps import RedirectStep
 from swarmproof.report.contents import read_contents
-from swarmproof.report.topics.remarks import bad_hops
+from swarmproof.report.topics.remarks import bad_redirects
 from tests.support.real_runs import count_in, real_run
 
 TOKEN = "Zk8qP2vX7mLw4RtY9bNc3HdJ"
@@ -83,7 +83,7 @@ def url(tmp_path, client):
 @pytest.mark.further
 @pytest.mark.extended_except("requests")
 @each_client
-def test_a_run_counts_the_hops(tmp_path, url, options):
+def test_a_run_counts_the_steps(tmp_path, url, options):
     def logged(text):
         return count_in(tmp_path / "access.log", text)()
 
@@ -91,14 +91,18 @@ def test_a_run_counts_the_hops(tmp_path, url, options):
     result = real_run(tmp_path, *arguments, users=8, rate=None, until=lambda: logged("GET /works") > 50)
     contents = read_contents(result.directory)
     assert all(logged(f'"{name} ') for name in contents.latency.operations() if name.startswith(("GET", "POST")))
-    hops = {hop: count for hop, count in contents.latency.evidence.hops.most_common() if hop.end is not HopEnd.SLOW}
-    assert hops == {
-        ("POST /signin/hangs", "GET /hangs/***", HopEnd.HUNG): logged("GET /via/hangs"),
-        ("POST /signin/drops", "GET /drops/***", HopEnd.FAILED): pytest.approx(logged("GET /via/drops"), abs=4),
-        ("POST /signin/fails", "GET /fails/***", HopEnd.FAILED): pytest.approx(logged("GET /via/fails"), abs=4),
+    steps = {
+        step: count
+        for step, count in contents.latency.evidence.redirect_steps.most_common()
+        if step.end is not StepEnd.SLOW
+    }
+    assert steps == {
+        ("POST /signin/hangs", "GET /hangs/***", StepEnd.HUNG): logged("GET /via/hangs"),
+        ("POST /signin/drops", "GET /drops/***", StepEnd.FAILED): pytest.approx(logged("GET /via/drops"), abs=4),
+        ("POST /signin/fails", "GET /fails/***", StepEnd.FAILED): pytest.approx(logged("GET /via/fails"), abs=4),
     }
     assert "GET /hangs/***" in str(result.verdict["findings"])
-    assert len(list(bad_hops(contents))) == len(hops)
+    assert len(list(bad_redirects(contents))) == len(steps)
     stored = result.console.encode() + b"".join(
         path.read_bytes() for path in result.directory.path.rglob("*") if path.is_file()
     )
@@ -107,7 +111,7 @@ def test_a_run_counts_the_hops(tmp_path, url, options):
 
 @pytest.mark.extended
 @each_client
-def test_try_shows_the_hops(tmp_path, url, options):
+def test_try_shows_the_steps(tmp_path, url, options):
     console = real_run(tmp_path, "signin.py", "-H", url, "--task-timeout=3", *options, command="try").console
     assert "GET /hangs/***" in console
     assert all(f"POST /signin/{page} -> GET /{page}/***" in console for page in ("drops", "fails"))
@@ -116,22 +120,22 @@ def test_try_shows_the_hops(tmp_path, url, options):
 
 @pytest.mark.parametrize(
     ("status", "waited_s", "end"),
-    [(200, 0, None), (None, 0, None), (200, 5, HopEnd.SLOW), (None, 5, HopEnd.HUNG), (0, 0, HopEnd.FAILED)],
+    [(200, 0, None), (None, 0, None), (200, 5, StepEnd.SLOW), (None, 5, StepEnd.HUNG), (0, 0, StepEnd.FAILED)],
 )
-def test_how_a_hop_ends(status, waited_s, end):
-    assert Hop("GET", "/", time.monotonic_ns() - waited_s * 10**9).end(status) is end
+def test_how_a_step_ends(status, waited_s, end):
+    assert RedirectStep("GET", "/", time.monotonic_ns() - waited_s * 10**9).end(status) is end
 
 
 @pytest.mark.parametrize(
-    ("end", "count", "blamed"), [(HopEnd.HUNG, 4, "GET /"), (HopEnd.HUNG, 3, ""), (HopEnd.SLOW, 6, "")]
+    ("end", "count", "blamed"), [(StepEnd.HUNG, 4, "GET /"), (StepEnd.HUNG, 3, ""), (StepEnd.SLOW, 6, "")]
 )
-def test_a_finding_blames_a_hop_only_for_most_failures(end, count, blamed):
-    hops = HopCounts()
-    hops.count(BadHop("POST /signin", "GET /", end), count)
-    hops.count(BadHop("POST /other", "GET /", HopEnd.FAILED), 9)
-    assert hops.to_blame(["POST /signin"], 6) == blamed
+def test_a_finding_blames_a_step_only_for_most_failures(end, count, blamed):
+    steps = StepCounts()
+    steps.count(BadStep("POST /signin", "GET /", end), count)
+    steps.count(BadStep("POST /other", "GET /", StepEnd.FAILED), 9)
+    assert steps.to_blame(["POST /signin"], 6) == blamed
 
 
 @pytest.mark.parametrize("rest", ["?code=abc", ";sid=abc", "#abc"])
-def test_a_hop_is_named_without_secrets(rest):
-    assert Hop("GET", f"http://bob:pw@shop/reset/{TOKEN}{rest}", 0).line == "GET /reset/***"
+def test_a_step_is_named_without_secrets(rest):
+    assert RedirectStep("GET", f"http://bob:pw@shop/reset/{TOKEN}{rest}", 0).line == "GET /reset/***"
