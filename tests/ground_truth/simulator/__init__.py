@@ -29,7 +29,7 @@ families.py    the same for spikes, streams, backlogs and other special kinds of
 small_model.py the yardstick: a few general tests in place of the product's rules
 yardstick.py   lets that model end and judge a load
 comparison.py  the table of both judges' verdicts
-corpus.py      the scenarios in pinned/, each of which needs some clause of the rules
+corpus.py      the scenarios in pinned/, which need some clause of the rules, or stand for a family
 crowd.py       users with a handwritten script, for tests of single rules
 sketch.py      handwritten requests, for the same
 trace.py       requests at exact times, for a case on each side of one condition

@@ -1,4 +1,4 @@
-"""Pinned scenarios and their results. Each exists for clauses of the rules that no other test needs.
+"""Pinned scenarios and their results. Each exists for clauses that no other test needs, or as a sample of a family.
 
 After a change of the rules, `python -m tests.ground_truth.simulator.corpus` renews the results and prints what has
 changed. It refuses a result that contradicts the truth.
@@ -14,12 +14,12 @@ from tests.ground_truth.simulator.play import play
 from tests.ground_truth.simulator.properties import violations
 from tests.ground_truth.simulator.scenario import from_plain, to_plain
 
-#: It has a file for each module of the rules, with one case on each line.
+#: It has a file for each module of the rules, and one for the families, with one case on each line.
 FOLDER = Path(__file__).with_name("pinned")
 
 
 class Pinned(NamedTuple):
-    #: The functions for whose clauses it was added.
+    #: The functions for whose clauses it was added, or its family.
     exists_for: list[str]
     scenario: dict[str, Any]
     result: dict[str, Any]

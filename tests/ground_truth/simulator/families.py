@@ -42,15 +42,15 @@ _SHORT_DELAY_S = 0.3
 
 def spike(rng: Random, lasts_s: float) -> Scenario:
     """The load rises for a while, by a fault or by its stages. A queue fills, and retries may keep it full."""
-    rate, factor, at_s = rng.choice((3, 5)), rng.choice((3, 5)), rng.choice((8, 12))
+    rate, factor, at_s = rng.choice((3, 5)), rng.choice((4, 5)), rng.choice((8, 12))
     event = Fault(at_s, at_s + rng.choice((2, 4)), SPIKE, is_injected=rng.random() < 0.5)
     load = Load(60, rate=str(rate), timeout_s=rng.choice((3, math.inf)))
     if event.is_injected:
         event = event._replace(factor=factor)
     else:
         load = load._replace(rate=_peak(rate, factor * rate, event))
-    # It can serve twice the earlier rate.
-    server, harms = Server(round(0.5 / rate, 3), 0.1, workers=1, sheds_after_s=rng.choice((math.inf, 1))), ()
+    # It can serve 2.5 times the earlier rate, so it works off any of these spikes by the deadline.
+    server, harms = Server(round(0.4 / rate, 3), 0.1, workers=1, sheds_after_s=rng.choice((math.inf, 1))), ()
     if lasts_s == math.inf and rng.random() < 0.4:
         load, server = load._replace(timeout_s=0.8, retries=3), server._replace(sheds_after_s=math.inf)
     elif lasts_s:
