@@ -26,9 +26,7 @@ blind_spots.py the harm that the manual does not promise to find
 properties.py  what must hold between the truth and the result
 generation.py  a scenario for each seed
 families.py    the same for spikes, streams, backlogs and other special kinds of run
-small_model.py the yardstick: a few general tests in place of the product's rules
-yardstick.py   lets that model end and judge a load
-comparison.py  the table of both judges' verdicts
+yardstick/     a small model in place of the rules, and the table of both verdicts
 corpus.py      the scenarios in pinned/, which need some clause of the rules, or stand for a family
 crowd.py       users with a handwritten script, for tests of single rules
 sketch.py      handwritten requests, for the same

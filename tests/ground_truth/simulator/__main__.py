@@ -5,7 +5,6 @@ import json
 from collections import Counter, defaultdict
 
 from tests.ground_truth.simulator import families
-from tests.ground_truth.simulator.comparison import Comparison
 from tests.ground_truth.simulator.generation import PUBLISHED_SEEDS, TUNING_SEEDS, generate
 from tests.ground_truth.simulator.play import Run, play
 from tests.ground_truth.simulator.properties import (
@@ -18,6 +17,7 @@ from tests.ground_truth.simulator.properties import (
 )
 from tests.ground_truth.simulator.scenario import to_plain
 from tests.ground_truth.simulator.truth import Health
+from tests.ground_truth.simulator.yardstick.comparison import Comparison
 
 ROWS = {
     Health.HEALTHY: "recovered in time, or was never harmed",

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
-from tests.ground_truth.simulator import small_model
 from tests.ground_truth.simulator.play import Run, play
 from tests.ground_truth.simulator.scenario import Scenario
 from tests.ground_truth.simulator.truth import Health
 from tests.ground_truth.simulator.world import World
+from tests.ground_truth.simulator.yardstick import small_model
 
 #: The model is asked so long after the deadline whether the load may end.
 _ASKED_AFTER_S = (5, 7, 10, 15, 22, 30, 45, 60, 90, 120)

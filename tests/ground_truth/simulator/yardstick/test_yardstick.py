@@ -4,11 +4,11 @@ import math
 
 import pytest
 
-from tests.ground_truth.simulator.comparison import Comparison
 from tests.ground_truth.simulator.play import play
 from tests.ground_truth.simulator.scenario import JOB, WRITE, Effect, Fault, Follower, Harm, Load, Scenario
 from tests.ground_truth.simulator.truth import Health
-from tests.ground_truth.simulator.yardstick import by_small_model
+from tests.ground_truth.simulator.yardstick.comparison import Comparison
+from tests.ground_truth.simulator.yardstick.judging import by_small_model
 
 pytestmark = pytest.mark.truth
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from tests.ground_truth.simulator.play import Run
 from tests.ground_truth.simulator.truth import Health
-from tests.ground_truth.simulator.yardstick import by_small_model
+from tests.ground_truth.simulator.yardstick.judging import by_small_model
 
 PRODUCT, MODEL = "swarmproof", "small model"
 _COLUMNS = {
