@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.disks import Slice, file_clients, load, row
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from tests.support.components import require_disks
 
@@ -26,7 +26,7 @@ def test_a_file_is_written_on_either_disk(tmp_path: Path, on_ours: bool) -> None
     require_disks()
     folder = tmp_path / "data"
     with Guard() as guard, ExitStack() as end:
-        clients = file_clients(folder, Surroundings(guard, tmp_path), on_ours=on_ours, end=end)
+        clients = file_clients(folder, Context(guard, tmp_path), on_ours=on_ours, end=end)
         assert (os.stat(folder).st_dev != os.stat(tmp_path).st_dev) == on_ours
         assert load(clients, 0.1).rate > 0
     assert (folder / "file").stat().st_size > 0

@@ -21,7 +21,7 @@ from tests.support.processes import Process, ServerProcess, wait_until
 COUNTED = """\
 from locust import constant, task
 from swarmproof.load.extension import always_record
-from users import f00d_report
+from swarmproof.users.f00d import report as f00d_report
 from swarmproof.users.f00d.user import F00DUser
 class Counted(F00DUser):
     wait_time = constant(0)

@@ -13,7 +13,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.network.links import LinkControl
 from swarmproof.targets.runtime.guard import Guard
 
@@ -54,7 +54,7 @@ def run(tmp_path: Path) -> RunDirectory:
 @pytest.fixture
 def sleeper(guard: Guard, run: RunDirectory) -> CommandTarget:
     """A running process that does nothing, called `sleeper`."""
-    target = CommandTarget("sleep 300", Surroundings(guard, run.nodes_dir), name="sleeper", ready="log:^")
+    target = CommandTarget("sleep 300", Context(guard, run.nodes_dir), name="sleeper", ready="log:^")
     target.start()
     return target
 
@@ -62,7 +62,7 @@ def sleeper(guard: Guard, run: RunDirectory) -> CommandTarget:
 @pytest.fixture
 def cluster(guard: Guard, run: RunDirectory) -> Iterator[RaftTarget]:
     """Three nodes and a leader."""
-    target = RaftTarget(3, Surroundings(guard, run.nodes_dir))
+    target = RaftTarget(3, Context(guard, run.nodes_dir))
     target.start()
     yield target
     target.stop()

@@ -8,10 +8,11 @@ import pytest
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import Plan, RaftTable, load_plan, parse_plan
+from swarmproof.running.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.servers.f00d.script import parse_script
 from swarmproof.systems.reference.faults import check_script
 from swarmproof.targets.network.proxy.toxics import TOXICS, merge_toxics
+from swarmproof.targets.tables import QuorumTable
 
 HEAD = '[load]\nlocustfile = "mixed"\nrun_time = "60s"\n'
 RAFT = '[[target]]\nkind = "raft"\n'
@@ -258,7 +259,7 @@ def test_the_gauntlet_holds_every_fault_and_toxic_that_a_cluster_must_survive() 
 def test_the_gauntlet_is_five_minutes_on_five_nodes_and_its_faults_do_not_run_into_each_other() -> None:
     _, gauntlet, _ = load_plan("gauntlet")
     (target,) = gauntlet.target
-    assert isinstance(target, RaftTable)
+    assert isinstance(target, QuorumTable)
     assert (target.nodes, gauntlet.load.run_time) == (5, 300.0)
     schedule = build_schedule(gauntlet.faults(), gauntlet.seed, gauntlet.load.run_time)
     assert schedule == build_schedule(gauntlet.faults(), gauntlet.seed, gauntlet.load.run_time)

@@ -10,7 +10,7 @@ import pytest
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from tests.faults.conftest import Harness
 from tests.support.components import require_clocks, require_disks
@@ -64,7 +64,7 @@ def test_a_script_that_reads_the_clock_does_not_speak_for_its_server(
     if not took_effect:
         monkeypatch.setattr("swarmproof.faults.kinds.clock.Clock.effect_within_s", 0.5)
     command = ["sh", "-c", f"{start} & while sleep 0.05; do date; done"]
-    target = CommandTarget(command, Surroundings(guard, run.nodes_dir, clock=True), name="app", ready="log:ready")
+    target = CommandTarget(command, Context(guard, run.nodes_dir, clock=True), name="app", ready="log:ready")
     target.start()
     record = harness(target).engine.inject("clock", "app")
     target.stop()
@@ -77,7 +77,7 @@ def test_a_signal_that_stays_with_the_script_has_no_effect(
     guard: Guard, run: RunDirectory, harness: Callable[..., Harness], script: str, took_effect: bool
 ) -> None:
     command = ["sh", "-c", script.format(server("idle"))]
-    target = CommandTarget(command, Surroundings(guard, run.nodes_dir), name="app", ready="log:ready")
+    target = CommandTarget(command, Context(guard, run.nodes_dir), name="app", ready="log:ready")
     target.start()
     options = (("signal", "HUP"), ("exit_within", "200ms"))
     record = harness(target).engine.inject_spec(FaultSpec("signal", "app", at_s=0.0, options=options))
@@ -108,7 +108,7 @@ def test_a_disk_fault_counts_only_if_it_reached_the_data(
         monkeypatch.setattr("swarmproof.faults.kinds.storage._OnDisk.effect_within_s", 0.5)
     monkeypatch.setattr("swarmproof.faults.kinds.storage.STOPS_WITHIN_S", 0.0)
     (tmp_path / "data").mkdir()
-    around = Surroundings(guard, run.nodes_dir, disk="journal")
+    around = Context(guard, run.nodes_dir, disk="journal")
     command = [sys.executable, "-c", WRITER, *paths]
     target = CommandTarget(command, around, name="app", ready="log:ready", cwd=tmp_path, data="data")
     target.start()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.judge.claims import ANY_CLAIMS
+from swarmproof.judge.claims import known_claims
 from swarmproof.running.plan.schema import TARGET_KINDS
 from swarmproof.users.store.base import KEYS
 from swarmproof.users.store.workloads import WORKLOADS
@@ -24,7 +24,7 @@ def test_every_workload_has_an_entry_and_a_real_run() -> None:
 
 def test_every_claim_has_an_entry_and_a_workload_that_decides_it() -> None:
     decided = {claim for entry in entries.WORKLOADS.values() for claim in entry.decides}
-    assert set(ANY_CLAIMS) == set(entries.CLAIMS) == decided
+    assert set(known_claims()) == set(entries.CLAIMS) == decided
 
 
 def test_every_target_kind_has_an_entry_and_a_real_run() -> None:

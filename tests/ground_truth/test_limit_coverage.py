@@ -52,7 +52,7 @@ def case_of(limits, *, begin_ns=ZERO, faults=(), warm_up=0, tolerate=(), **troub
 
 
 def verdict(limits, **run):
-    return thresholds.check(case_of(limits, **run)).verdict
+    return thresholds.assess(case_of(limits, **run)).verdict
 
 
 def has_noted_failures(case):

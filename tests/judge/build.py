@@ -1,8 +1,13 @@
 """Short words for operations in tests: ``put("a", 1, 2)`` was called at 1 and returned at 2."""
 
+from collections.abc import Iterable
 from itertools import count
 from typing import Any
 
+import numpy as np
+
+from swarmproof.judge.outages.affected import WITH_HISTORY
+from swarmproof.judge.outages.history import ROW, UserHistory, operation_rows
 from swarmproof.records.histories.operations import Operation
 
 _ids = count(1)
@@ -38,3 +43,8 @@ def cas(expect: Any, value: Any, call: int, back: int | None = None, **fields: A
 
 def failed_cas(expect: Any, value: Any, saw: Any, call: int, back: int, **fields: Any) -> Operation:
     return cas(expect, value, call, back, ok=False, out=saw, **fields)
+
+
+def history_of(operations: Iterable[Operation]) -> UserHistory:
+    """Return the history that the rules for outages read."""
+    return UserHistory({WITH_HISTORY}, np.fromiter(operation_rows(operations), ROW))

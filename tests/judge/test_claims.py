@@ -11,7 +11,8 @@ import pytest
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history, judge
 from swarmproof.judge.claims import CLAIMS, LINEARIZABLE, NO_LOST_WRITES, SEQUENTIAL, Claim
 from swarmproof.judge.verdict import NOT_CLAIMED
-from swarmproof.records.histories.operations import Operation, OperationLog, read_jsonl
+from swarmproof.records.histories.jsonl import read_jsonl
+from swarmproof.records.histories.operations import Operation, OperationLog
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.outcome import export
 from tests.judge.build import append, get, put

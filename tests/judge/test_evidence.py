@@ -8,12 +8,14 @@ import pytest
 
 from swarmproof.faults.scheduling.probe import PROBE_KEY
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Check, Verdict, judge, judge_file
-from swarmproof.judge.claims import ANY_CLAIMS, ESTABLISHED_BY, KEYS, NO_LOST_WRITES, conclude
+from swarmproof.judge.claims import KEYS, NO_LOST_WRITES, known_claims, verdict_on_claims
+from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.transactions.levels import LEVELS
 from swarmproof.judge.verdict import NO_WRITE_CHECKED, Examined
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import HistoryError, OperationLog
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
+from swarmproof.records.workloads import installed
 from swarmproof.report.outcome import check_path, export
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.plan.built_in import built_in_plans
@@ -21,6 +23,7 @@ from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.schema import load_plan
 
+ESTABLISHED_BY = {workload: spec.claims for workload, spec in installed().items()}
 PAIRS = [(workload, claim) for workload, claims in ESTABLISHED_BY.items() for claim in claims]
 WITH_FINAL_READS = [KEYS, "list-append", "set", "counter"]
 
@@ -65,13 +68,14 @@ def judged(run: RunDirectory) -> Verdict:
 
 
 def test_every_claim_has_a_workload_that_checks_it() -> None:
-    assert {claim for _, claim in PAIRS} == set(ANY_CLAIMS) > set(LEVELS)
+    assert {claim for _, claim in PAIRS} == set(known_claims()) > set(LEVELS)
 
 
 @pytest.mark.parametrize(("workload", "claim"), PAIRS)
 def test_a_claim_needs_its_own_checks_and_their_evidence(workload: str, claim: str) -> None:
     def verdict(names: tuple[str, ...], examined: Examined | None) -> str:
-        return conclude({workload: [Check(name, VALID, "", examined=examined) for name in names]}, claim).verdict
+        assessments = [assessment_of(Check(name, VALID, "", examined=examined)) for name in names]
+        return verdict_on_claims({workload: assessments}, claim).verdict
 
     needed = ESTABLISHED_BY[workload][claim]
     assert verdict(needed, Examined(1)) == VALID
@@ -166,7 +170,7 @@ def test_plans_take_exactly_the_claims_of_their_workload() -> None:
     store = load_plan("store")[1]
     assert store.stated_claims is None
     for workload, possible in ESTABLISHED_BY.items():
-        for claim in ANY_CLAIMS:
+        for claim in known_claims():
             given = Overrides(claims=claim, options=[f"workload={workload}"])
             if claim in possible:
                 assert override(store, given).stated_claims == claim

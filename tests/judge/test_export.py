@@ -7,7 +7,8 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history, judge
 from swarmproof.records.clocks import ClockOffset, write_clocks
-from swarmproof.records.histories.operations import OperationLog, read_jsonl
+from swarmproof.records.histories.jsonl import read_jsonl
+from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.outcome import export
 from tests.judge.synthetic import simulate, write_run

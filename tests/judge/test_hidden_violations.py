@@ -48,7 +48,7 @@ def test_a_write_that_vanished_before_it_was_overwritten_is_no_pass(between: lis
 def test_a_write_must_be_seen_to_survive_a_failover(reads: list[Operation], verdict: str) -> None:
     history = [put("a", 0, 1, node=1), *reads, put("z", 20, 21, node=2), get("z", 30, 31, node=2, final=True)]
     kill = FaultRecord(1, "kill", "n1", took_effect=True, effect_ns=5)
-    assert durability.check(Case(read_history(history), faults=[kill], claim=NO_LOST_WRITES)).verdict == verdict
+    assert durability.assess(Case(read_history(history), faults=[kill], claim=NO_LOST_WRITES)).verdict == verdict
 
 
 def test_sequential_appends_are_no_lost_update() -> None:

@@ -39,14 +39,14 @@ def case_of(limit: str = "< 500ms", *, waited_s: float = 0, blocked_s: float = 0
     ],
 )
 def test_a_hang_does_not_keep_a_latency_limit(limit: str, waits: dict[str, Any], verdict: str) -> None:
-    assert thresholds.check(case_of(limit, **waits)).verdict == verdict
+    assert thresholds.assess(case_of(limit, **waits)).verdict == verdict
 
 
 @pytest.mark.parametrize(
     ("issued", "verdict", "surplus"), [(595, "valid", 0), (400, "unknown", -200), (700, "valid", 100)]
 )
 def test_issued_arrivals_are_compared_with_those_due(issued: int, verdict: str, surplus: int) -> None:
-    check = generator.check(case_of(due=600, due_tolerance=30, issued=issued, dropped=0, unissued=0))
+    check = generator.assess(case_of(due=600, due_tolerance=30, issued=issued, dropped=0, unissued=0))
     assert check is not None
     assert (check.verdict, check.evidence.get("surplus_arrivals", 0)) == (verdict, surplus)
     assert bool(check.not_checked) == (surplus > 0)

@@ -6,7 +6,8 @@ import pytest
 
 import swarmproof
 from swarmproof.judge.history import CAS, FAILED_CAS, NEVER, NONE, read_history
-from swarmproof.records.histories.operations import HistoryError, write_jsonl
+from swarmproof.records.histories.jsonl import write_jsonl
+from swarmproof.records.histories.operations import HistoryError
 from tests.judge.build import cas, failed_cas, get, put
 
 

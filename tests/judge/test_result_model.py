@@ -11,7 +11,6 @@ from swarmproof.judge import imported_checks, judge
 from swarmproof.judge.answers import decide
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, results_of_events
-from swarmproof.judge.data.loss_checks import with_durability
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.kinds import LOST_WRITES, NO_RECOVERY, UNREAD_DATA
@@ -116,17 +115,6 @@ def test_a_renamed_check_keeps_its_counts_and_its_advice():
     assert (finding.question, finding.kind, finding.next_step) == (DATA, "posts", "post once")
     reworded = replace(losses.as_check(), verdict=INVALID, reason="something else")
     assert Verdict([reworded]).decision.next_steps != ["post once"]
-
-
-def test_released_functions_still_take_and_return_checks():
-    checks = with_durability(Check("order", VALID, "fine"), lambda _: Losses("post", 9, 2), [], Asked("no lost writes"))
-    assert [(type(check), check.verdict) for check in checks] == [(Check, VALID), (Check, INVALID)]
-
-
-def test_a_released_check_still_converts_to_and_from_a_result():
-    result = Check("order", INVALID, "7 before 6", not_checked=("8",)).to_result()
-    check = Check.from_result(json.loads(json.dumps(result)))
-    assert (check.name, check.verdict, check.reason, check.not_checked) == ("order", INVALID, "7 before 6", ("8",))
 
 
 def test_the_released_problem_of_a_ledger_is_still_a_text():

@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 from swarmproof.records.histories.events import (
     LIST_APPEND,
     MAGIC,
-    QUEUE,
     TRANSACTION,
     EventLog,
     RecordedEvent,
@@ -23,6 +22,7 @@ from swarmproof.records.histories.events import (
 )
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.workloads.queue import NAME as QUEUE
 
 STEPS = [["append", "k", 1], ["r", "k", None]]
 

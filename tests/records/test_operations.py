@@ -13,21 +13,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from swarmproof.records.histories.jsonl import from_json, read_jsonl, to_json, write_jsonl
 from swarmproof.records.histories.operations import (
     FAIL,
     INFO,
-    MAX_LINE_BYTES,
     OK,
     HistoryError,
     Operation,
     OperationLog,
-    from_json,
-    read_jsonl,
     read_operations,
-    to_json,
-    write_jsonl,
 )
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.records.storage.json_maps import MAX_LINE_BYTES
 
 
 def test_an_operation_comes_back_as_it_was_recorded(tmp_path: Path) -> None:

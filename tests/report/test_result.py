@@ -13,10 +13,10 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import print_report, render_report, write_html
 from swarmproof.report.comparison.comparing import identity
 from swarmproof.report.comparison.trend_of_runs import row_of
+from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.outcome import judge_and_report
 from swarmproof.report.pages.html import render_html
 from swarmproof.report.result import result_of
 from swarmproof.report.text.printer import Printer
@@ -64,7 +64,7 @@ def test_an_error_after_the_verdict_changes_the_headline(valid):
 @pytest.mark.slow
 def test_a_summary_that_cannot_be_written_is_a_harness_error_in_the_other_outputs(tmp_path, capsys):
     run = made.valid_run(tmp_path)
-    assert judge_and_report(run, Printer(quiet=True), markdown=run.file("run.json") / "summary.md") == 3
+    assert judge_and_publish(run, Printer(quiet=True), (), markdown=run.file("run.json") / "summary.md").exit_code == 3
     assert "verdict HARNESS ERROR" in capsys.readouterr().out
     assert ">HARNESS ERROR</h1>" in run.file("report.html").read_text()
     assert ElementTree.parse(run.file("junit.xml")).find(".//testcase[@name='harness']/error") is not None

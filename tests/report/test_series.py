@@ -16,7 +16,6 @@ from swarmproof.report.pages.series import (
     fault_bands,
     leader_ribbon,
     phases_of,
-    slow_operations,
     time_series,
 )
 from tests.report import made
@@ -35,14 +34,6 @@ def test_the_phases_are_those_of_the_thresholds(valid: RunDirectory) -> None:
     assert len(phases["during faults"]) == 2
     assert phases["after faults"][0][1] == phases["during faults"][1][0]
     assert phases["after faults"][1][1] == last
-
-
-def test_slow_operations_are_those_beyond_the_p99(valid: RunDirectory) -> None:
-    contents = read_contents(valid)
-    slow = slow_operations(contents)["kv put"]
-    p99_ms = contents.latency.summary("kv put").p99_us / 1000
-    assert min(slow["ms"]) > p99_ms * 0.999
-    assert 0 < sum(slow["count"]) <= 0.011 * contents.latency.summary("kv put").count + 1
 
 
 def test_the_series_of_a_quiet_second_has_gaps_and_not_zeros(valid: RunDirectory) -> None:

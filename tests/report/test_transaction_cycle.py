@@ -3,7 +3,7 @@
 from xml.etree import ElementTree
 
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.transactions.check import check
+from swarmproof.judge.transactions.check import assess
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
 from tests.judge.transactions.agreement import judge_appends
@@ -21,7 +21,7 @@ def texts(svg: str) -> list[str]:
 
 
 def test_each_transaction_leads_to_the_next_and_the_last_to_the_first() -> None:
-    example = check(judge_appends(SKEWED)).counterexample
+    example = assess(judge_appends(SKEWED)).counterexample
     assert example is not None
     shown = texts(transaction_cycle(example))
     assert [text for text in shown if text.startswith("T")] == [
@@ -35,7 +35,7 @@ def test_each_transaction_leads_to_the_next_and_the_last_to_the_first() -> None:
 
 def test_what_is_no_cycle_is_drawn_in_time() -> None:
     aborted = [Event(0, "txn", [["append", "a", 1]], 0, 10, "fail"), Event(1, "txn", [["r", "a", [1]]], 20, 21, "ok")]
-    example = check(judge_appends(aborted)).counterexample
+    example = assess(judge_appends(aborted)).counterexample
     assert example is not None
     assert transaction_cycle(example) == ""
     assert [text for text in texts(timeline(example)) if "client" in text] == [

@@ -13,7 +13,8 @@ import pytest
 from swarmproof.records import run_directory
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.run_directory import JUNIT_XML, REPORT_HTML, VERDICT_JSON, RunDirectory
-from swarmproof.report.outcome import check_path, judge_and_report
+from swarmproof.report.conclusion import judge_and_publish
+from swarmproof.report.outcome import check_path
 from swarmproof.report.text.printer import Printer
 from tests.support.processes import ROOT
 
@@ -57,7 +58,7 @@ def test_what_is_proven_outranks_what_cannot_be_written(
     full_disk(ending)
     for read, code in (("b", 1), ("a", 3)):
         run = a_run(tmp_path, read=read)
-        assert judge_and_report(run, Printer()) == code
+        assert judge_and_publish(run, Printer(), ()).exit_code == code
         said = capsys.readouterr()
         assert ("verdict INVALID" in said.out) == (read == "b")
         assert f"error: cannot write {unwritten} into {run.path}: No space left on device" in said.err

@@ -10,7 +10,7 @@ from swarmproof.servers.raft import options
 from swarmproof.servers.websocket_tools import service
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.systems.reference.target import MOST_OF_ONE_ADDRESS, SCHEMES, ServerTarget
-from swarmproof.targets.base import FITS_ANYWHERE, LARGE_ROOM, Surroundings, room_for
+from swarmproof.targets.base import FITS_ANYWHERE, LARGE_ROOM, Context, room_for
 from swarmproof.targets.runtime.guard import Guard
 
 DEFAULTS = [
@@ -37,7 +37,7 @@ def test_a_limit_of_the_plan_is_the_experiment() -> None:
 @pytest.mark.parametrize("kind", sorted(SCHEMES))
 def test_every_reference_server_takes_the_option(kind: str, tmp_path: Path) -> None:
     with Guard() as guard:
-        around = Surroundings(guard, tmp_path, users=2000)
+        around = Context(guard, tmp_path, users=2000)
         target = ServerTarget(kind, around)
         command = target.members[0].process.command
         assert command[command.index("--max-clients") + 1] == "20000"
@@ -47,7 +47,7 @@ def test_every_reference_server_takes_the_option(kind: str, tmp_path: Path) -> N
 
 def test_every_node_takes_the_option(tmp_path: Path) -> None:
     with Guard() as guard:
-        target = RaftTarget(1, Surroundings(guard, tmp_path, users=2000))
+        target = RaftTarget(1, Context(guard, tmp_path, users=2000))
         assert "--max-clients" in target.members[0].process.command
         target.start()
         target.stop()

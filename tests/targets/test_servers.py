@@ -13,7 +13,7 @@ from swarmproof.running.services import start_all, stop_all
 from swarmproof.systems.command.readiness import HttpReady, LogReady, TcpReady, parse_ready
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.reference.target import SCHEMES, ServerTarget
-from swarmproof.targets.base import Surroundings, Target, accepts, member_named
+from swarmproof.targets.base import Context, Target, accepts, member_named
 from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.process import State
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
@@ -25,13 +25,13 @@ time.sleep(300)
 """
 
 
-def listener(around: Surroundings, **options: object) -> CommandTarget:
+def listener(around: Context, **options: object) -> CommandTarget:
     return CommandTarget([sys.executable, "-c", LISTENER], around, name="mine", **options)  # type: ignore[arg-type]
 
 
 @pytest.mark.extended
 @pytest.mark.parametrize("kind", SCHEMES)
-def test_each_reference_server_answers_at_its_address_when_started(kind: str, around: Surroundings) -> None:
+def test_each_reference_server_answers_at_its_address_when_started(kind: str, around: Context) -> None:
     target = ServerTarget(kind, around)
     target.start()
     address = urlsplit(target.address)
@@ -44,7 +44,7 @@ def test_each_reference_server_answers_at_its_address_when_started(kind: str, ar
 
 
 @pytest.mark.extended
-def test_a_server_that_was_killed_comes_back_on_the_same_port(around: Surroundings) -> None:
+def test_a_server_that_was_killed_comes_back_on_the_same_port(around: Context) -> None:
     target = ServerTarget("envelope", around)
     target.start()
     (member,) = target.members
@@ -55,7 +55,7 @@ def test_a_server_that_was_killed_comes_back_on_the_same_port(around: Surroundin
     target.stop()
 
 
-def test_a_port_in_use_is_one_sentence_and_nothing_runs(around: Surroundings) -> None:
+def test_a_port_in_use_is_one_sentence_and_nothing_runs(around: Context) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         target = ServerTarget("envelope", around, port=port)
@@ -65,7 +65,7 @@ def test_a_port_in_use_is_one_sentence_and_nothing_runs(around: Surroundings) ->
 
 
 @pytest.mark.extended
-def test_a_free_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
+def test_a_free_port_that_somebody_takes_meanwhile_is_replaced(around: Context) -> None:
     target = ServerTarget("envelope", around)
     first = target.members[0].port
     with socket.create_server(("127.0.0.1", first)):
@@ -75,7 +75,7 @@ def test_a_free_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundi
     target.stop()
 
 
-def test_a_wrong_option_of_a_server_is_reported_with_what_the_server_says(around: Surroundings) -> None:
+def test_a_wrong_option_of_a_server_is_reported_with_what_the_server_says(around: Context) -> None:
     with pytest.raises(TargetNotStarted, match=r"--no-such-option"):
         ServerTarget("envelope", around, arguments=["--no-such-option"]).start()
 
@@ -86,14 +86,14 @@ def test_nothing_accepts_at_a_host_that_can_be_no_name(host: str) -> None:
 
 
 @pytest.mark.extended
-def test_a_command_is_ready_when_its_port_accepts(around: Surroundings) -> None:
+def test_a_command_is_ready_when_its_port_accepts(around: Context) -> None:
     target = listener(around)
     target.start()
     assert accepts(*parse_host(target.address).addresses[0])
     target.stop()
 
 
-def test_a_command_is_ready_when_its_log_says_so(around: Surroundings) -> None:
+def test_a_command_is_ready_when_its_log_says_so(around: Context) -> None:
     target = listener(around, ready="log:^serving$", host="ws://127.0.0.1:{port}/path")
     target.start()
     assert re.fullmatch(r"ws://127.0.0.1:\d+/path", target.address)
@@ -102,14 +102,14 @@ def test_a_command_is_ready_when_its_log_says_so(around: Surroundings) -> None:
     assert not target.members[0].answers()
 
 
-def test_a_command_that_never_listens_is_stopped_again(around: Surroundings) -> None:
+def test_a_command_that_never_listens_is_stopped_again(around: Context) -> None:
     target = CommandTarget("sleep 300", around, name="mine", ready_within_s=0.2)
     with pytest.raises(TargetNotReady, match=r"mine did not accept connections on port .* Connection refused"):
         target.start()
     assert target.members[0].process.state is State.EXITED
 
 
-def test_a_command_with_its_port_in_use_does_not_start(around: Surroundings) -> None:
+def test_a_command_with_its_port_in_use_does_not_start(around: Context) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(TargetNotStarted, match="is in use"):
         listener(around, port=taken.getsockname()[1]).start()
 
@@ -134,7 +134,7 @@ def test_ready_can_be_a_page() -> None:
     assert parse_ready("tcp://127.0.0.1:8000", 9) == TcpReady("127.0.0.1", 8000)
 
 
-def page_server(around: Surroundings, page: str, **options: Any) -> CommandTarget:
+def page_server(around: Context, page: str, **options: Any) -> CommandTarget:
     """Python's own, in an empty folder: / is a page, all others are missing."""
     command = [sys.executable, "-m", "http.server", "--bind", "127.0.0.1", "{port}"]
     ready = f"http://127.0.0.1:{{port}}{page}"
@@ -142,7 +142,7 @@ def page_server(around: Surroundings, page: str, **options: Any) -> CommandTarge
 
 
 @pytest.mark.extended
-def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None:
+def test_a_command_is_ready_when_its_page_is_there(around: Context) -> None:
     target = page_server(around, "/")
     target.start()
     assert re.fullmatch(r"http://127.0.0.1:\d+", target.address)
@@ -154,7 +154,7 @@ def test_a_command_is_ready_when_its_page_is_there(around: Surroundings) -> None
         page_server(around, "/missing", ready_within_s=5).start()
 
 
-def test_a_command_that_is_given_no_port_is_where_its_ready_says(around: Surroundings) -> None:
+def test_a_command_that_is_given_no_port_is_where_its_ready_says(around: Context) -> None:
     (port,) = free_ports(1)
     own = CommandTarget("./server", around, name="mine", ready=f"http://127.0.0.1:{port}/health")
     assert own.address == f"http://127.0.0.1:{port}"
@@ -188,12 +188,12 @@ def test_ready_that_cannot_be_understood_is_a_sentence(text: str) -> None:
 
 
 @pytest.mark.parametrize(("command", "words"), [("", "is empty"), ("a 'b", "is not a command line")])
-def test_a_command_that_is_none_is_a_sentence(command: str, words: str, around: Surroundings) -> None:
+def test_a_command_that_is_none_is_a_sentence(command: str, words: str, around: Context) -> None:
     with pytest.raises(TargetError, match=words):
         CommandTarget(command, around, name="mine")
 
 
-def test_when_one_target_fails_those_before_it_are_stopped(around: Surroundings) -> None:
+def test_when_one_target_fails_those_before_it_are_stopped(around: Context) -> None:
     good, bad = listener(around), CommandTarget("false", around, name="bad")
     targets: list[Target] = [good, bad]
     said: list[str] = []
@@ -203,20 +203,20 @@ def test_when_one_target_fails_those_before_it_are_stopped(around: Surroundings)
     assert len(said) == 1
 
 
-def test_members_are_found_by_name_and_strangers_named_with_what_there_is(around: Surroundings) -> None:
+def test_members_are_found_by_name_and_strangers_named_with_what_there_is(around: Context) -> None:
     target = listener(around)
     assert member_named([target], "mine") is target.members[0]
     with pytest.raises(NoSuchTarget, match="there is no 'other' here; there are: mine"):
         member_named([target], "other")
 
 
-def test_stopping_is_idempotent(around: Surroundings) -> None:
+def test_stopping_is_idempotent(around: Context) -> None:
     target = listener(around, port=free_ports(1)[0])
     target.start()
     assert stop_all([target]) == []
     assert stop_all([target]) == []
 
 
-def test_a_command_that_is_given_no_port_has_no_address(around: Surroundings) -> None:
+def test_a_command_that_is_given_no_port_has_no_address(around: Context) -> None:
     assert CommandTarget("sleep 300", around, name="init", ready="log:^").address == ""
     assert CommandTarget("sleep 300", around, name="app", ready="log:^", env={"PORT": "{port}"}).address

@@ -80,7 +80,7 @@ def test_each_run_of_one_process_begins_with_empty_metrics() -> None:
         "from locust.env import Environment\n"
         "from locust import events\n"
         "from argparse import Namespace\n"
-        "from users import f00d_metrics, f00d_report\n"
+        "from swarmproof.users.f00d import metrics as f00d_metrics, report as f00d_report\n"
         "environment = Environment(parsed_options=Namespace(performance_report='x.json'))\n"
         "environment.create_local_runner()\n"
         "events.init.fire(environment=environment)\n"
@@ -110,7 +110,7 @@ from locust import events
 from locust.env import Environment
 from locust.runners import MasterRunner
 from swarmproof.records.measurements.performance_report import Samples
-from users import f00d_report
+from swarmproof.users.f00d import report as f00d_report
 
 class Master(MasterRunner):
     def __init__(self): pass

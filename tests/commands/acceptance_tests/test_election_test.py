@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.commands.acceptance_tests.election_test import election_test
-from swarmproof.targets.leader_watch import RaftWatch
+from swarmproof.targets.leader_watch import ClusterWatch
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 from tests.support.leftovers import swarmproof
 
@@ -72,7 +72,7 @@ def test_a_node_whose_port_is_taken_fails_with_a_sentence_and_stops_the_others(t
 
 @pytest.mark.further
 def test_an_election_that_takes_too_long_fails_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(RaftWatch, "wait_for_leader", lambda *_, **__: None)
+    monkeypatch.setattr(ClusterWatch, "wait_for_leader", lambda *_, **__: None)
     passed, lines = run(ports=free_ports(3))
     assert not passed
     assert lines[-2:] == ["Waiting for leader... FAILED", "FAIL: no leader within 2 s"]

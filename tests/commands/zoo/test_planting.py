@@ -78,7 +78,8 @@ def test_the_switch_alone_plants_nothing(server: str) -> None:
 @pytest.mark.further
 def test_a_healthy_server_does_not_even_load_the_bugs() -> None:
     code = """
-import sys, servers.envelope, servers.f00d.__main__, servers.raft.__main__, servers.structures, servers.websocket_rpc
+import sys, swarmproof.servers.envelope, swarmproof.servers.f00d.__main__, swarmproof.servers.raft.__main__
+import swarmproof.servers.structures, swarmproof.servers.websocket_rpc
 loaded = sorted(name for name in sys.modules if name.startswith("swarmproof.servers.bugs."))
 assert loaded == ["swarmproof.servers.bugs.planting"], loaded
 """

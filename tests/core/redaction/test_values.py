@@ -9,7 +9,7 @@ from requests import Response
 from requests.cookies import cookiejar_from_dict
 
 from swarmproof.core.redaction import redact
-from users.http.expect import wrong
+from swarmproof.users.http.expect import wrong
 
 SECRET = "Made1upMade2upMade3up"
 

@@ -15,13 +15,13 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.building import build_targets
 from swarmproof.systems.command.target import CommandTarget
+from swarmproof.systems.etcd.config import EtcdTable
 from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
-from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.clocks import clock_library
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
-from swarmproof.targets.tables import EtcdTable
 from tests.faults.conftest import Harness
 from tests.support.components import require, require_clocks, require_zookeeper
 from tests.support.processes import wait_until
@@ -40,9 +40,9 @@ def clock(target: str, *options: tuple[str, str]) -> FaultSpec:
 
 
 @pytest.fixture
-def around(guard: Guard, run: RunDirectory) -> Surroundings:
+def around(guard: Guard, run: RunDirectory) -> Context:
     require_clocks()
-    return Surroundings(guard, run.nodes_dir, clock=True)
+    return Context(guard, run.nodes_dir, clock=True)
 
 
 def wrong_by_s(target: Target) -> float:
@@ -53,9 +53,7 @@ def wrong_by_s(target: Target) -> float:
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("command", [IN_PYTHON, IN_C], ids=["python", "c"])
-def test_a_clock_jumps_and_is_right_again(
-    around: Surroundings, harness: Callable[..., Harness], command: list[str]
-) -> None:
+def test_a_clock_jumps_and_is_right_again(around: Context, harness: Callable[..., Harness], command: list[str]) -> None:
     target = CommandTarget(command, around, name="teller", ready=r"log:\d")
     target.start()
     assert abs(wrong_by_s(target)) < HOUR_S / 2
@@ -74,7 +72,7 @@ def test_a_clock_jumps_and_is_right_again(
 
 
 @pytest.mark.extended
-def test_a_clock_drifts(around: Surroundings, harness: Callable[..., Harness]) -> None:
+def test_a_clock_drifts(around: Context, harness: Callable[..., Harness]) -> None:
     target = CommandTarget(IN_PYTHON, around, name="teller", ready=r"log:\d")
     target.start()
     seen = harness(target)
@@ -86,7 +84,7 @@ def test_a_clock_drifts(around: Surroundings, harness: Callable[..., Harness]) -
 
 @pytest.mark.further
 def test_nobody_who_asks_for_the_time_means_no_effect(
-    around: Surroundings, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
+    around: Context, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("swarmproof.faults.kinds.clock.Clock.effect_within_s", 1.5)
     idle = [sys.executable, "-uc", "import signal; print('ready'); signal.pause()"]
@@ -99,7 +97,7 @@ def test_nobody_who_asks_for_the_time_means_no_effect(
 
 
 @pytest.mark.further
-def test_redis_tells_the_wrong_time(around: Surroundings, harness: Callable[..., Harness]) -> None:
+def test_redis_tells_the_wrong_time(around: Context, harness: Callable[..., Harness]) -> None:
     require("redis-server")
     target = RedisTarget(1, around)
     target.start()
@@ -114,7 +112,7 @@ def test_redis_tells_the_wrong_time(around: Surroundings, harness: Callable[...,
 
 
 @pytest.mark.stores
-def test_java_tells_the_wrong_time(around: Surroundings, harness: Callable[..., Harness]) -> None:
+def test_java_tells_the_wrong_time(around: Context, harness: Callable[..., Harness]) -> None:
     require_zookeeper()
     from kazoo.client import KazooClient
 
@@ -133,7 +131,7 @@ def test_java_tells_the_wrong_time(around: Surroundings, harness: Callable[..., 
         target.stop()
 
 
-def test_programs_that_ask_the_kernel_are_refused_before_anything_starts(around: Surroundings, tmp_path: Path) -> None:
+def test_programs_that_ask_the_kernel_are_refused_before_anything_starts(around: Context, tmp_path: Path) -> None:
     in_go = r"is written in Go, and does not read the time through the C library"
     with pytest.raises(TargetNotStarted, match=r"etcd .*clock"):
         build_targets([EtcdTable(kind="etcd", clock=True)], around)

@@ -28,7 +28,7 @@ from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.systems.redis.cluster_target import RedisClusterTarget
 from swarmproof.systems.redis.target import RedisTarget
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.cluster import LEADER_WITHIN_S, ClusterTarget
 from swarmproof.targets.kv_client import KvConnection, KvUnavailable
 from swarmproof.targets.network.links import LinkControl
@@ -79,7 +79,7 @@ def laboratory(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]
     directory = tmp_path_factory.mktemp("cluster")
     with Guard() as guard:
         link_control = LinkControl(guard, directory)
-        cluster = RaftTarget(3, Surroundings(guard, directory, None, link_control), links=("peers", "clients"))
+        cluster = RaftTarget(3, Context(guard, directory, None, link_control), links=("peers", "clients"))
         cluster.start()
         over = threading.Event()
         writer = threading.Thread(target=write_until, args=(cluster, over))
@@ -353,7 +353,7 @@ def test_the_nodes_of_other_stores_can_be_split(kind: type[ClusterTarget], progr
         require_zookeeper()
     with Guard() as guard:
         link_control = LinkControl(guard, tmp_path / "nodes")
-        cluster = kind(3, Surroundings(guard, tmp_path / "nodes", None, link_control), links=("peers",))
+        cluster = kind(3, Context(guard, tmp_path / "nodes", None, link_control), links=("peers",))
         targets = [cluster, *cluster.companions]
         start_all(targets, print)
         try:
@@ -374,7 +374,7 @@ def test_no_connection_between_zookeeper_servers_bypasses_the_links(guard: Guard
     """The server with the lowest number is called back by the others when it returns."""
     require_zookeeper()
     link_control = LinkControl(guard, tmp_path / "nodes")
-    cluster = ZooKeeperTarget(3, Surroundings(guard, tmp_path / "nodes", None, link_control), links=("peers",))
+    cluster = ZooKeeperTarget(3, Context(guard, tmp_path / "nodes", None, link_control), links=("peers",))
     cluster.start()
     try:
         cluster.members[0].process.kill()

@@ -15,7 +15,7 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.nats.target import NatsTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from tests.faults.conftest import Harness
 from tests.support.components import require_disks, require_nats
@@ -57,13 +57,13 @@ with open("data/map", "w+b") as file, open("data/other", "wb") as other:
 
 
 @pytest.fixture
-def around(guard: Guard, run: RunDirectory) -> Surroundings:
+def around(guard: Guard, run: RunDirectory) -> Context:
     require_disks()
-    return Surroundings(guard, run.nodes_dir, disk="journal")
+    return Context(guard, run.nodes_dir, disk="journal")
 
 
 @pytest.fixture
-def target(around: Surroundings, tmp_path: Path) -> Iterator[CommandTarget]:
+def target(around: Context, tmp_path: Path) -> Iterator[CommandTarget]:
     (tmp_path / "data").mkdir()
     command = [sys.executable, "-c", WRITER]
     target = CommandTarget(command, around, name="writer", ready="log:ready", cwd=tmp_path, data="data")
@@ -99,7 +99,7 @@ def test_a_program_that_ends_at_an_error_of_its_disk_is_started_again(
 
 @pytest.mark.further
 def test_who_is_started_again_is_not_told_of_old_errors(
-    around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
+    around: Context, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
     (tmp_path / "data").mkdir()
     command = [sys.executable, "-c", MAPPER]
@@ -148,7 +148,7 @@ def test_a_program_that_refuses_a_flipped_bit_gets_its_log_back(
     ],
 )
 def test_a_program_that_leaves_its_disk_alone_is_told(
-    kind: str, why: str, around: Surroundings, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
+    kind: str, why: str, around: Context, harness: Callable[..., Harness], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     place = around.nodes_dir.parent
     (place / "data").mkdir()
@@ -162,7 +162,7 @@ def test_a_program_that_leaves_its_disk_alone_is_told(
 
 @pytest.mark.stores
 def test_a_replica_that_answers_and_stores_nothing_more_is_started_again(
-    around: Surroundings, harness: Callable[..., Harness]
+    around: Context, harness: Callable[..., Harness]
 ) -> None:
     """As those of NATS do after an error of their disk."""
     require_nats()

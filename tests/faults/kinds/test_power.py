@@ -26,7 +26,7 @@ from swarmproof.running.run_facts import facts_at_start
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import Surroundings, Target
+from swarmproof.targets.base import Context, Target
 from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
@@ -58,12 +58,12 @@ time.sleep(300)
 
 
 @pytest.fixture
-def around(guard: Guard, run: RunDirectory) -> Surroundings:
+def around(guard: Guard, run: RunDirectory) -> Context:
     require_disks()
-    return Surroundings(guard, run.nodes_dir, disk="journal")
+    return Context(guard, run.nodes_dir, disk="journal")
 
 
-def writer(around: Surroundings, home: Path, how: str) -> CommandTarget:
+def writer(around: Context, home: Path, how: str) -> CommandTarget:
     with contextlib.suppress(FileExistsError):
         (home / "data").mkdir()
     command = [sys.executable, "-c", WRITER, how]
@@ -71,7 +71,7 @@ def writer(around: Surroundings, home: Path, how: str) -> CommandTarget:
 
 
 def test_a_program_comes_back_with_what_it_had_synced(
-    around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
+    around: Context, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
     target = writer(around, tmp_path, "careless")
     target.start()
@@ -90,7 +90,7 @@ def test_a_program_comes_back_with_what_it_had_synced(
 
 @pytest.mark.further
 def test_where_all_was_synced_there_was_nothing_to_lose(
-    around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
+    around: Context, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
     target = writer(around, tmp_path, "careful")
     target.start()
@@ -105,7 +105,7 @@ def test_where_all_was_synced_there_was_nothing_to_lose(
 
 @pytest.mark.further
 def test_who_syncs_each_write_loses_the_one_under_way_also_on_a_disk_that_was_slow(
-    around: Surroundings, tmp_path: Path, harness: Callable[..., Harness]
+    around: Context, tmp_path: Path, harness: Callable[..., Harness]
 ) -> None:
     target = writer(around, tmp_path, "busy")
     target.start()
@@ -122,7 +122,7 @@ def test_who_syncs_each_write_loses_the_one_under_way_also_on_a_disk_that_was_sl
 @pytest.mark.extended
 @pytest.mark.parametrize("disk", ["journal", None])
 def test_a_dead_disk_of_a_killed_run_is_cleared_away(
-    around: Surroundings, tmp_path: Path, disk: Literal["journal"] | None
+    around: Context, tmp_path: Path, disk: Literal["journal"] | None
 ) -> None:
     writer(around, tmp_path, "careful")
     with Guard() as guard:
@@ -142,7 +142,7 @@ def test_a_dead_disk_of_a_killed_run_is_cleared_away(
 
 
 @pytest.mark.further
-def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, tmp_path: Path) -> None:
+def test_a_program_does_not_start_again_without_its_disk(around: Context, tmp_path: Path) -> None:
     target = writer(around, tmp_path, "careless")
     target.start()
     (member,) = target.members
@@ -157,7 +157,7 @@ def test_a_program_does_not_start_again_without_its_disk(around: Surroundings, t
 @pytest.mark.extended
 @pytest.mark.parametrize(("nodes", "careless"), [(3, False), (1, True)])
 def test_a_cluster_keeps_what_it_acknowledged_unless_it_does_not_sync(
-    around: Surroundings, harness: Callable[..., Harness], nodes: int, careless: bool
+    around: Context, harness: Callable[..., Harness], nodes: int, careless: bool
 ) -> None:
     cluster = RaftTarget(nodes, around, arguments=["--no-fsync"] if careless else [])
     cluster.start()
@@ -193,7 +193,7 @@ def test_a_disk_is_needed(sleeper: CommandTarget, cluster: RaftTarget, harness: 
 
 
 @pytest.mark.further
-def test_all_of_the_data_has_to_be_on_the_disk(around: Surroundings, tmp_path: Path) -> None:
+def test_all_of_the_data_has_to_be_on_the_disk(around: Context, tmp_path: Path) -> None:
     target = writer(around, tmp_path, "careful")
     (tmp_path / "data" / "wal").symlink_to(tmp_path)
     with pytest.raises(TargetNotStarted, match=r"data/wal links outside its data folder; keep all data in one folder"):
@@ -230,7 +230,7 @@ def test_without_a_compiler_nothing_starts_and_the_package_is_named(tmp_path: Pa
 
 
 @pytest.mark.further
-def test_what_an_init_step_wrote_counts_as_synced(around: Surroundings, tmp_path: Path) -> None:
+def test_what_an_init_step_wrote_counts_as_synced(around: Context, tmp_path: Path) -> None:
     command = ["sh", "-c", "echo schema > data/init; echo ready; sleep 300"]
     store = writer(around, tmp_path, "quiet")
     init = CommandTarget(command, around._replace(disk=None), name="init", ready="log:ready", cwd=tmp_path)
@@ -246,7 +246,7 @@ def test_what_an_init_step_wrote_counts_as_synced(around: Surroundings, tmp_path
 
 
 @pytest.mark.extended
-def test_a_run_that_cuts_the_power_of_a_program_records_the_limits(around: Surroundings, tmp_path: Path) -> None:
+def test_a_run_that_cuts_the_power_of_a_program_records_the_limits(around: Context, tmp_path: Path) -> None:
     target, plan = writer(around, tmp_path, "quiet"), parse_plan('[load]\nlocustfile = "raft_kv"', "plan")
     target.start()
     try:
@@ -285,7 +285,7 @@ for _ in range(30000):
 )
 def test_a_power_failure_counts_only_if_it_reached_the_data(
     *,
-    around: Surroundings,
+    around: Context,
     tmp_path: Path,
     harness: Callable[..., Harness],
     paths: list[str],
@@ -304,4 +304,4 @@ def test_a_power_failure_counts_only_if_it_reached_the_data(
     assert all(Path(path).name in record.observed + record.error for path in (*paths, log))
     load = Load(0).send("GET /", 20)
     load.faults[0].took_effect, load.faults[0].figures = record.took_effect, record.figures
-    assert faults.check(load.case()).verdict == (VALID if is_complete else UNKNOWN)
+    assert faults.assess(load.case()).verdict == (VALID if is_complete else UNKNOWN)

@@ -16,9 +16,9 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.supervisor import Supervisor
+from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from swarmproof.targets.tables import CommandTable
 from tests.support.processes import wait_until
 
 SERVER = f"{shlex.quote(sys.executable)} -m http.server --bind 127.0.0.1 {{port}}"

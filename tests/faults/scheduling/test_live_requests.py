@@ -15,7 +15,7 @@ from swarmproof.faults.scheduling.schedule import MAX_SCHEDULED, FaultMistake, F
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import Member, Surroundings
+from swarmproof.targets.base import Context, Member
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.process import State
 from tests.faults.conftest import Harness
@@ -26,7 +26,7 @@ MakeHarness = Callable[..., Harness]
 
 @pytest.fixture
 def other(guard: Guard, run: RunDirectory) -> CommandTarget:
-    target = CommandTarget("sleep 300", Surroundings(guard, run.nodes_dir), name="other", ready="log:^")
+    target = CommandTarget("sleep 300", Context(guard, run.nodes_dir), name="other", ready="log:^")
     target.start()
     return target
 
@@ -34,7 +34,7 @@ def other(guard: Guard, run: RunDirectory) -> CommandTarget:
 @pytest.fixture
 def unstarted(guard: Guard, tmp_path: Path) -> RaftTarget:
     """A cluster that was never started: what can be refused is refused without looking at it."""
-    return RaftTarget(3, Surroundings(guard, tmp_path / "nodes"))
+    return RaftTarget(3, Context(guard, tmp_path / "nodes"))
 
 
 def test_a_live_fault_before_the_load_and_a_scheduled_one_have_records_of_their_own(

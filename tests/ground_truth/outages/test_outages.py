@@ -57,7 +57,7 @@ def test_recovery_holds_without_an_outage_but_not_after_an_unexplained_silence(h
 
 def recovery_verdict(world, *tolerate):
     world.facts |= {"thresholds": {"recovery": "< 2s"}, "tolerate": list(tolerate)}
-    return thresholds.check(world.case()).verdict
+    return thresholds.assess(world.case()).verdict
 
 
 @pytest.mark.sample(2)

@@ -65,7 +65,7 @@ def case_of(limits, delta, faults=()):
 
 
 def result(limit, delta, faults=()):
-    return thresholds.check(case_of(limit, delta, faults)).evidence["results"][0]
+    return thresholds.assess(case_of(limit, delta, faults)).evidence["results"][0]
 
 
 def holds(limit, delta, faults=()):

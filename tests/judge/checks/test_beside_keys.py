@@ -12,9 +12,12 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.counterexamples.store_terms import explain_transactions
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.verdict import NOT_CLAIMED
-from swarmproof.records.histories.events import COUNTER, LIST_APPEND, LONG_FORK, SET, TRANSACTION, EventLog
+from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.outcome import export
+from swarmproof.workloads.counter import NAME as COUNTER
+from swarmproof.workloads.long_fork import NAME as LONG_FORK
+from swarmproof.workloads.sets import NAME as SET
 from tests.judge.synthetic import S, fault, write_run
 
 

@@ -1,21 +1,13 @@
 """Durability asks for the final read of every key at every node, also at one to which nothing could be sent."""
 
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from swarmproof.compat.aliases.final_reads import read_everything
-from swarmproof.faults.scheduling.probe_history import SupervisorHistory
-from swarmproof.judge import INVALID, UNKNOWN, VALID, check_history, judge
+from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.records.histories.operations import Operation, read_operations
-from swarmproof.records.run_directory import RunDirectory
-from swarmproof.targets.kv_client import KvConnection
-from swarmproof.targets.runtime.process import State
-from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.judge.build import append, get, put
+from tests.judge.build import append, get
 from tests.judge.synthetic import simulate, write_run
 
 START_NS = 10**12
@@ -72,36 +64,3 @@ def test_what_the_others_lack_is_lost_all_the_same(tmp_path: Path) -> None:
     history = [append("1,", 0, 1), append("2,", 2, 3), *(get(out, 8, 9, final=True, node=n) for n, out in FOUND)]
     check = judge(write_run(tmp_path, history, start_ns=0, facts={"final_reads": reads})).check("durability")
     assert check.verdict == INVALID
-
-
-class _Member:
-    """A node at `port`."""
-
-    name, node_id = "n3", 3
-    process = SimpleNamespace(state=State.RUNNING)
-
-    def __init__(self, port: int) -> None:
-        self._port = port
-
-    def connect(self, timeout_s: float) -> KvConnection:
-        return KvConnection("127.0.0.1", self._port, timeout_s)
-
-
-def _read(root: Path, port: int) -> tuple[dict[str, Any], list[Operation]]:
-    run = RunDirectory.create(root, "x")
-    history = SupervisorHistory(run)
-    cluster: Any = SimpleNamespace(members=[_Member(port)])
-    reads = read_everything(cluster, ["a", "b"], history, within_s=0.2)
-    history.close()
-    return reads, list(read_operations(run))
-
-
-def test_reads_that_a_node_refused_to_take_are_in_the_history(tmp_path: Path) -> None:
-    reads, history = _read(tmp_path, free_ports(1)[0])
-    assert reads == {"keys": 2, "nodes": {"n3": 0}, "unread": {"n3": "did not answer in 0.2 s"}}
-    assert [(op.op, op.key, op.node, op.final, op.status) for op in history] == [
-        ("get", key, 3, True, "fail") for key in ("a", "b")
-    ]
-    done = [put("v", 0, 1, key=key) for key in "ab"] + [get("v", 2, 3, key=key, node=1, final=True) for key in "ab"]
-    assert check_history(done).check("durability").verdict == VALID
-    assert check_history(done + history).check("durability").verdict == UNKNOWN

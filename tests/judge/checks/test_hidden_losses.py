@@ -80,7 +80,7 @@ def test_a_kill_of_an_empty_queue_shows_nothing(
     events = [("queue", Event(1, what, one, int(at * S), int(at * S) + 1, "ok", key="q")) for what, one, at in done]
     latency = LatencyStore.load(write_run(tmp_path, simulate(3, start_ns=0, seconds=3.5, kills_s=()), start_ns=0))
     kills = [fault(at, at, 0) for at in kills_s]
-    check = faults.check(Case(read_history([]), events=gathered(events), faults=kills, latency=latency))
+    check = faults.assess(Case(read_history([]), events=gathered(events), faults=kills, latency=latency))
     assert [one["messages_at_risk"] for one in check.evidence["faults"]] == held
     assert (check.verdict, len(check.not_checked)) == (verdict, held.count(0))
 

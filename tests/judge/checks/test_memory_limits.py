@@ -68,7 +68,7 @@ def test_each_instance_is_checked_and_missing_samples_never_pass(tmp_path, name,
         "targets": [{"name": "app", "members": [{"name": "app1"}, {"name": "app2"}]}],
         "thresholds": {f"memory{{{name}}}": bound},
     }
-    assert thresholds.check(Case(read_history([]), facts=facts, run=run)).verdict == verdict
+    assert thresholds.assess(Case(read_history([]), facts=facts, run=run)).verdict == verdict
 
 
 @pytest.mark.parametrize(("added_s", "verdict"), [(15, "valid"), (2, "unknown")])
@@ -80,7 +80,7 @@ def test_an_added_replica_needs_samples_only_from_then_on(tmp_path, added_s, ver
         "targets": [{"name": "app", "members": [{"name": "app2", "scaled_ns": [0, added_s * S]}]}],
         "thresholds": {"memory{app}": "< 50MB"},
     }
-    assert thresholds.check(Case(read_history([]), facts=facts, run=run)).verdict == verdict
+    assert thresholds.assess(Case(read_history([]), facts=facts, run=run)).verdict == verdict
 
 
 @pytest.mark.parametrize(

@@ -129,14 +129,14 @@ def test_rates_shares_and_totals(values: list[float], text: str, verdict: str) -
     recorder.of_script("unused", "", METRIC)
     store.metrics.add(recorder.take())
     case = Case(read_history(()), latency=store, facts={"thresholds": dict([split_limit(text)])})
-    assert thresholds.check(case).verdict == verdict
+    assert thresholds.assess(case).verdict == verdict
 
 
 @pytest.mark.parametrize("text", ["mean{x} > 0.95", "p50{x} > 5", "rate{x} < 0.1/s", "count > 1000", "sum{x} > 1000"])
 def test_a_missed_limit_in_an_ordinary_direction_is_not_to_be_reversed(text: str) -> None:
     case = Case(read_history(()), latency=add(run(), "x", [0, 1]), facts={"thresholds": dict([split_limit(text)])})
     (finding,) = thresholds.assess(case).findings
-    assert thresholds.check(case).verdict == "missed"
+    assert thresholds.assess(case).verdict == "missed"
     assert "limit, write" not in finding.next_step
 
 

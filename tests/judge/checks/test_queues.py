@@ -7,9 +7,10 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.run_events import run_events
-from swarmproof.records.histories.events import QUEUE, EventLog
+from swarmproof.records.histories.events import EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.text.lines import explanation_lines
+from swarmproof.workloads.queue import NAME as QUEUE
 
 ADVICE = {"lost write": {"setting": "x-queue-type: quorum", "page": "https://example.org/quorum"}}
 

@@ -27,4 +27,4 @@ def test_a_send_counts_only_for_a_time_limit_that_names_it(call, left, right, ho
     load.evidence.add_sends(SEND, load.seconds([at_s + 0.001 for at_s in range(25)] * 10))
     for at_s in range(0, 24, 4) if call else ():
         load.recorder.record(call, load.ns(at_s), load.ns(at_s), load.ns(at_s + 0.5))
-    assert thresholds.check(load.case(**{left: right})).evidence["results"][0]["holds"] is holds
+    assert thresholds.assess(load.case(**{left: right})).evidence["results"][0]["holds"] is holds

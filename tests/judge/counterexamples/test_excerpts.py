@@ -24,7 +24,7 @@ def test_lists_with_the_same_end_are_shown_where_they_differ() -> None:
     rest = [f"{number:016x}," for number in range(20)]
     writes = [append(element, 0, 10) for element in ("x,", "y,", *rest)]
     reads = [get(start + "".join(rest), 20, 30) for start in ("x,y,", "y,x,")]
-    example = linearizability.check(Case(read_history([*writes, *reads]))).counterexample
+    example = linearizability.assess(Case(read_history([*writes, *reads]))).counterexample
     assert example is not None
     assert {value[:4] for value in re.findall(r'returned "(.*?)"', example["sentence"])} == {"x,y,", "y,x,"}
     assert len({operation_line(one, END_CHARS + 1) for one in example["operations"] if one["op"] == "get"}) == 2

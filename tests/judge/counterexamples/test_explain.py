@@ -180,7 +180,7 @@ def test_a_loss_is_shown_with_the_crash_between_the_write_and_the_read() -> None
         FaultRecord(2, "power", "n1", requested_ns=8 * S, took_effect=True, is_deadly=True),
     ]
     history = read_history([append("7;", 1 * S, 2 * S), get(None, 14 * S, 15 * S, final=True)])
-    example = linearizability.check(Case(history, faults=faults)).counterexample
+    example = linearizability.assess(Case(history, faults=faults)).counterexample
     assert example is not None
     assert example["fault"]["kind"] == "power"
 
@@ -188,5 +188,5 @@ def test_a_loss_is_shown_with_the_crash_between_the_write_and_the_read() -> None
 @pytest.mark.parametrize(("second_call", "is_tested"), [(1 * S, True), (3 * S, False)])
 def test_appends_in_sequence_do_not_show_that_they_are_atomic(second_call: int, is_tested: bool) -> None:
     writes = [append("1;", 0, 2 * S, client=1), append("2;", second_call, 4 * S, client=2)]
-    check = linearizability.check(Case(read_history([*writes, get("1;2;", 5 * S, 6 * S)])))
+    check = linearizability.assess(Case(read_history([*writes, get("1;2;", 5 * S, 6 * S)])))
     assert (check.verdict, bool(check.not_checked)) == ("valid", not is_tested)

@@ -7,18 +7,19 @@ from typing import Any
 
 import pytest
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.verdict import INVALID, Check
+from swarmproof.judge.verdict import INVALID
 from swarmproof.workloads.counter import checker as counter
 from swarmproof.workloads.lock import checker as lock
 from swarmproof.workloads.sets import checker as sets
 from tests.judge.models import reference
 
-Model = tuple[Callable[[Sequence[Event]], Check], reference.Step, Any]
+Model = tuple[Callable[[Sequence[Event]], Assessment], reference.Step, Any]
 MODELS: dict[str, Model] = {
-    "counter": (counter.check, reference.counter, 0),
-    "set": (sets.check, reference.grow_only_set, frozenset()),
-    "lock": (lock.check, reference.mutex, ()),
+    "counter": (counter.assess, reference.counter, 0),
+    "set": (sets.assess, reference.grow_only_set, frozenset()),
+    "lock": (lock.assess, reference.mutex, ()),
 }
 
 

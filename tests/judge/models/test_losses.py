@@ -6,13 +6,15 @@ from typing import Any
 
 import pytest
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.checker import Asked, checker_of
-from swarmproof.judge.claims import ESTABLISHED_BY, NO_LOST_WRITES
+from swarmproof.judge.claims import NO_LOST_WRITES
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions.columns import read_transactions
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+from swarmproof.records.workloads import installed
 from swarmproof.workloads.bank import losses as lost_transfers
-from swarmproof.workloads.list_append.checker import checks_of_appends
+from swarmproof.workloads.list_append.checker import assess_appends
 from tests.judge.transactions.agreement import as_registers
 from tests.judge.transactions.databases import KEEPS, history
 from tests.judge.transactions.test_registers import txn
@@ -29,15 +31,15 @@ AT_FIRST: dict[str, Any] = {
 each_model = pytest.mark.parametrize("model", AT_FIRST)
 
 
-def judged(model: str, events: list[Event], claims: str = "no lost writes", **more: Any) -> list[Check]:
+def judged(model: str, events: list[Event], claims: str = "no lost writes", **more: Any) -> list[Assessment]:
     asked = Asked(claims, **more)
     if model == "list-append":
-        return checks_of_appends(read_transactions(events), asked)
+        return assess_appends(read_transactions(events), asked)
     return checker_of(model).check_events(events, asked)
 
 
 def losses(model: str, events: list[Event], **more: Any) -> Check:
-    (name,) = ESTABLISHED_BY[model][NO_LOST_WRITES]
+    (name,) = installed()[model].claims[NO_LOST_WRITES]
     return next(check for check in judged(model, events, **more) if check.name == name)
 
 

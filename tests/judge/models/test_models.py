@@ -9,11 +9,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from swarmproof.judge.claims import ESTABLISHED_BY
 from swarmproof.judge.files import judge_file
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.workloads import installed
 from swarmproof.workloads.long_fork import checker as long_fork
 
 Line = dict[str, Any]
@@ -364,7 +364,7 @@ def lines(draw: st.DrawFn) -> Line:
 
 @pytest.mark.extended
 @settings(max_examples=80, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(st.lists(lines(), min_size=1, max_size=6), st.sampled_from([None, *ESTABLISHED_BY]))
+@given(st.lists(lines(), min_size=1, max_size=6), st.sampled_from([None, *installed()]))
 def test_whatever_is_said_to_be_a_model_gets_a_verdict_or_one_sentence(
     tmp_path: Path, history: list[Line], model: str | None
 ) -> None:
@@ -384,11 +384,11 @@ def counted(*seen: tuple[int | None, int | None]) -> list[Event]:
 
 
 def test_registers_that_count_are_seen_in_one_order() -> None:
-    assert long_fork.check(counted((None, 1), (3, 2), (1, 1), (3, 2))).verdict == VALID
-    forked = long_fork.check(counted((1, 1), (3, 2), (2, 3))).counterexample
+    assert long_fork.assess(counted((None, 1), (3, 2), (1, 1), (3, 2))).verdict == VALID
+    forked = long_fork.assess(counted((1, 1), (3, 2), (2, 3))).counterexample
     assert forked is not None
     assert forked["sentence"].startswith("client 1 read a = 3 and b = 2, and client 2 read a = 2 and b = 3: ")
     with pytest.raises(HistoryError, match="not with 1, 2, 3"):
-        long_fork.check(
+        long_fork.assess(
             [event._replace(value=[["r", "a", "x"], ["r", "b", 1]]) for event in counted((1, 1))] + counted((1, 1))
         )

@@ -9,7 +9,8 @@ import pytest
 from swarmproof.judge import INVALID, VALID, check_history
 from swarmproof.judge.history import read_history
 from swarmproof.judge.order.linearizability import check
-from swarmproof.records.histories.operations import Operation, from_json, read_jsonl, to_json
+from swarmproof.records.histories.jsonl import from_json, read_jsonl, to_json
+from swarmproof.records.histories.operations import Operation
 from tests.judge.agreement import show
 from tests.judge.build import append, cas, get, put
 from tests.judge.counterexamples.test_proof import assert_proven

@@ -5,9 +5,11 @@ import pytest
 
 from swarmproof.judge.checks.availability.liveness import longest_outage
 from swarmproof.judge.outages.history import NO_KEY, ROW, UserHistory
-from swarmproof.judge.outages.impact import Impact, impacts_of
+from swarmproof.judge.outages.impact import Impact, Outages
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.run_info import RunInfo
 
 KILL_S, HEAL_S, END_S = 3.0, 4.05, 8.0
 OFFSETS = [tenth / 10 + 0.003 for tenth in range(10)]
@@ -32,7 +34,7 @@ def impact_of(
     fault.figures["exit_s"] = exit_s
     facts = {"load": {"start_ns": ns(0), "end_ns": ns(END_S), "users": 1}}
     history = UserHistory({"queue"}, np.array(rows, ROW)) if has_history else None
-    return impacts_of([fault], latency, facts, history)[0]
+    return Outages(Requests(latency, RunInfo.from_json(facts)), [fault], history).impacts[0]
 
 
 @pytest.mark.parametrize(

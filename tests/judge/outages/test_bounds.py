@@ -15,7 +15,7 @@ from tests.judge.outages.test_impact import Load, between
 
 def holds(world: Sketch, limit_s: float) -> bool | None:
     world.facts["thresholds"] = {"recovery": f"< {limit_s}s"}
-    return thresholds.check(world.case()).evidence["results"][0]["holds"]
+    return thresholds.assess(world.case()).evidence["results"][0]["holds"]
 
 
 @pytest.mark.parametrize("how", ["fails", "hangs"])
@@ -123,5 +123,5 @@ def test_late_replies_are_no_recovery(late_per_s: int) -> None:
     late = [(12 + number / late_per_s, 2.0) for number in range(4 * late_per_s + 1)]
     for sent_s, took_s in [*late, *((18 + number / 40, 0.005) for number in range(480))]:
         load.recorder.record("GET /", load.ns(sent_s), load.ns(sent_s), load.ns(sent_s + took_s), OK)
-    recovery = RecoveryTime.of(liveness.check(load.case()).evidence)
+    recovery = RecoveryTime.of(liveness.assess(load.case()).evidence)
     assert (recovery.first_after_s, recovery.after_s) == pytest.approx((1, 13), abs=0.2)

@@ -97,7 +97,7 @@ def test_latency_is_an_outage_only_if_requests_fail_or_stop(
     case = load.case()
     (impact,) = case.impacts
     assert impact.outage_s == (outage_s and pytest.approx(outage_s + 0.5, abs=0.6))
-    assert (liveness.check(case).verdict == INVALID) == (outage_s is None)
+    assert (liveness.assess(case).verdict == INVALID) == (outage_s is None)
 
 
 @pytest.mark.parametrize("seed", SEEDS)

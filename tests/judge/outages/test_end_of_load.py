@@ -2,12 +2,14 @@
 
 import pytest
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge import INVALID, UNKNOWN, VALID
 from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.outages.impact import impacts_of
+from swarmproof.judge.outages.impact import Outages
+from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.latency import FAILED, OK
+from swarmproof.records.run.run_info import RunInfo
+from tests.judge.build import history_of
 from tests.judge.outages.test_impact import Load
 
 
@@ -29,7 +31,8 @@ def test_an_outage_lasts_until_the_next_success(is_exact: bool, end_s: float, ba
         operations.append(Operation(number, 0, "put", "k", "v", call_ns=call_ns, return_ns=return_ns, status=status))
     latency = load.case().latency
     assert latency is not None
-    (impact,) = impacts_of(load.faults, latency, {}, history_of(operations) if is_exact else None)
+    history = history_of(operations) if is_exact else None
+    (impact,) = Outages(Requests(latency, RunInfo()), load.faults, history).impacts
     if back_s is None:
         assert impact.outage_s is None
     else:
@@ -53,4 +56,4 @@ def test_a_hang_right_after_the_last_success_is_no_recovery(end_s: float, verdic
             load.recorder.cancelled("GET /", load.ns(6.01), load.ns(6.01), load.ns(end_s + stop_lag_s))
         for number in range(61, 250) if verdict == VALID else ():  # other users go on
             load.recorder.record("GET /", load.ns(number / 10), load.ns(number / 10), load.ns(number / 10 + 0.005), OK)
-        assert liveness.check(load.case()).verdict == verdict, phase
+        assert liveness.assess(load.case()).verdict == verdict, phase

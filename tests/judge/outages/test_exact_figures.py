@@ -1,9 +1,9 @@
 """The figures of an exact timeline, on histories made up of regular operations."""
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.figures import first_error_or_gap_ns, missed_requests, normal_again_ns
 from swarmproof.records.histories.operations import FAIL, OK, Operation
+from tests.judge.build import history_of
 
 MS = 1_000_000
 STRIKE = 100 * NS_PER_S

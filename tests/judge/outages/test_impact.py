@@ -104,7 +104,7 @@ def test_each_name_is_judged_by_itself_beside_a_healthy_one(service: str) -> Non
     verdict, rate, behaviour = SERVICES[service]
     for seed in SEEDS:
         name = ("POST /orders", "kv put", "POST connect")[seed % 3]
-        check = liveness.check(Load(seed).send("GET /", 20).send(name, rate, **behaviour).case())
+        check = liveness.assess(Load(seed).send("GET /", 20).send(name, rate, **behaviour).case())
         assert check.verdict == verdict, (seed, check.reason)
         healthy = check.evidence["requests"][0]
         assert healthy == {"name": "GET /", "outage_s": 0, "outage_at_least_s": 0, "failed": 0, "recovered": True}
@@ -115,7 +115,7 @@ def test_each_name_is_judged_by_itself_beside_a_healthy_one(service: str) -> Non
 def test_a_load_that_ends_before_the_deadline_is_unknown(end_s: float, healed_s: float, share: float) -> None:
     for seed in SEEDS:
         case = Load(seed, end_s, [(5, healed_s)]).send("GET /", 20).send("POST /", 20, between(5, 99, share)).case()
-        assert liveness.check(case).verdict == UNKNOWN, seed
+        assert liveness.assess(case).verdict == UNKNOWN, seed
         assert thresholds.evaluate(case, "recovery", "< 60s")[:2] == (None, False)
 
 
@@ -127,7 +127,7 @@ def test_recovery_is_as_long_as_the_outage(behaviour: dict[str, Any], healed_s: 
     for seed in SEEDS:
         load = Load(seed, 25, [(5, healed_s)]).send("POST /", 20, **behaviour)
         case = load.case()
-        (row,) = liveness.check(case).evidence["requests"]
+        (row,) = liveness.assess(case).evidence["requests"]
         assert (row["failed"], row["recovered"]) == (load.failed, True)
         assert 8.9 <= row["outage_s"] <= 9.1, seed
         assert 8.9 <= (thresholds.evaluate(case, "recovery", "< 5s")[0] or 0) <= 9.1
@@ -146,7 +146,7 @@ def test_a_blocked_user_misses_a_limit_on_max_only_if_its_requests_ceased(until_
     load.facts["thresholds"] = {"max": "< 2s"}
     case = load.case()
     case.latency.evidence.add_blocked("shop.py:9", 5, 14)
-    assert thresholds.check(case).verdict == verdict
+    assert thresholds.assess(case).verdict == verdict
     assert ["timeout" in ruling.next_step for ruling in checked(case).rulings] == [True] * (verdict == MISSED)
 
 
@@ -162,14 +162,14 @@ def test_the_reason_counts_all_names_that_stay_down() -> None:
     load = Load(0, 60).send("GET /", 5).send("GET /busy", 5, between(5, 99))
     for letter in "abcdefgh":
         load.send(f"GET /{letter}", 0.05, between(5, 99))
-    check = liveness.check(load.case())
+    check = liveness.assess(load.case())
     assert check.verdict == INVALID
     assert check.reason.startswith("GET /a, GET /b, GET /busy and 6 more did not recover")
 
 
 def test_a_later_restart_does_not_excuse_a_missed_deadline() -> None:
-    assert liveness.check(Load(0, 30, [(5, 6), (20, 21)]).send("GET /", 20, between(5, 21)).case()).verdict == INVALID
-    assert liveness.check(Load(0, 30, [(5, 20), (6, 7)]).send("GET /", 20, between(5, 21)).case()).verdict == VALID
+    assert liveness.assess(Load(0, 30, [(5, 6), (20, 21)]).send("GET /", 20, between(5, 21)).case()).verdict == INVALID
+    assert liveness.assess(Load(0, 30, [(5, 20), (6, 7)]).send("GET /", 20, between(5, 21)).case()).verdict == VALID
 
 
 def test_no_failure_is_charged_to_two_faults(tmp_path: Path) -> None:
@@ -194,10 +194,10 @@ def test_a_run_that_is_stopped_by_hand_is_judged_on_what_happened(interrupted: b
     load.faults.append(FaultRecord(2, "kill", "db", requested_ns=load.ns(40), error="not due"))
     load.facts |= {"interrupted": interrupted, "planned_faults": 2, "thresholds": {"recovery": "< 1s"}}
     case = load.case()
-    check = faults.check(case)
+    check = faults.assess(case)
     assert (check.verdict, len(check.not_checked)) == ((VALID, 1) if interrupted else (UNKNOWN, 0))
     del case.faults[0]
-    assert thresholds.check(case).verdict == (NOT_APPLICABLE if interrupted else MISSED)
+    assert thresholds.assess(case).verdict == (NOT_APPLICABLE if interrupted else MISSED)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -233,7 +233,7 @@ def test_each_ledger_must_recover_by_itself(fails: Curve, until_s: int, healed_s
         for n in range(10 * end_s)
         for status in ["fail" if curve(n / 10) else "ok"]
     )
-    check = liveness.check(case)
+    check = liveness.assess(case)
     assert (check.verdict, check.evidence.get("unrecovered_ledgers")) == (
         verdict,
         None if verdict == VALID else ["sql"],
@@ -261,7 +261,7 @@ def test_a_recovery_limit_is_not_met_by_reads_alone(workload, back_s, limit, tol
         for n in range(250)
         for status in ["fail" if 5 <= n / 10 < back_s else "ok"]
     )
-    assert thresholds.check(case).verdict == verdict
+    assert thresholds.assess(case).verdict == verdict
 
 
 @pytest.mark.parametrize(

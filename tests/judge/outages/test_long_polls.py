@@ -38,14 +38,14 @@ def polled(lengths_s, *, users=5, end_s=70, fault=None, think_s=0.0, hangs_from_
 def test_long_polls_are_no_outage(lengths_s, users, end_s, think_s):
     case = polled(lengths_s, users=users, end_s=end_s, think_s=think_s)
     assert not case.unplanned_outages
-    assert thresholds.check(case).verdict == VALID
+    assert thresholds.assess(case).verdict == VALID
 
 
 @pytest.mark.parametrize("lengths_s", [[30], [4, 30], [5]], ids=str)
 @pytest.mark.parametrize("fault", [(6, 8), (40, 42)], ids=str)
 def test_a_poll_that_is_answered_after_the_deadline_is_no_late_recovery(lengths_s, fault):
     case = polled(lengths_s, fault=fault, end_s=110)
-    assert liveness.check(case).verdict == VALID
+    assert liveness.assess(case).verdict == VALID
     assert case.impacts[0].recovery_at_least_s < 2.2
 
 

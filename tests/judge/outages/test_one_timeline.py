@@ -77,7 +77,7 @@ def test_all_outputs_show_the_same_outage(run: RunDirectory, source: str, fails:
     assert UP_S - 0.05 <= end <= UP_S + 0.05
     assert float(row["outage_s"]) == pytest.approx(end - begin, abs=0.002)
 
-    (request,) = liveness.check(case).evidence["requests"]
+    (request,) = liveness.assess(case).evidence["requests"]
     assert (request["outage_s"], request["recovered"]) == (pytest.approx(end - begin, abs=0.002), True)
     assert thresholds.evaluate(case, "recovery", "< 9s")[0] == float(row["recovery_s"])
     assert float(row["recovery_s"]) == pytest.approx(end - 5, abs=0.03)

@@ -4,7 +4,6 @@ import csv
 from pathlib import Path
 from typing import Any
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge import judge
 from swarmproof.judge.outages.costs import CostRows, summary_of, write_outages
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL, INFO, OK, Operation, OperationLog
@@ -13,6 +12,7 @@ from swarmproof.records.measurements.latency import LatencyLog, LatencyStore
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
+from tests.judge.build import history_of
 from tests.judge.outages import test_whole_seconds as seconds
 
 MS = 1_000_000

@@ -36,7 +36,7 @@ def feed(rate, *gaps):
 def test_idle_time_raises_only_the_upper_bound(times, has_calls):
     case = pushed(times, has_calls=has_calls).case(recovery="< 4s")
     (impact,) = case.impacts
-    assert thresholds.check(case).verdict == UNKNOWN
+    assert thresholds.assess(case).verdict == UNKNOWN
     assert (impact.outage_at_least_s, impact.recovery_at_least_s) == (0, 0)
     assert impact.recovery_s >= 4.9
 
@@ -44,7 +44,7 @@ def test_idle_time_raises_only_the_upper_bound(times, has_calls):
 @with_and_without_calls
 @pytest.mark.parametrize("times", [batches(1, 9, 26, 33, 39), [0.1, 26, 39]], ids=["batches", "rare"])
 def test_idle_time_beyond_the_deadline_is_unknown(times, has_calls):
-    assert liveness.check(pushed(times, has_calls=has_calls).case()).verdict == UNKNOWN
+    assert liveness.assess(pushed(times, has_calls=has_calls).case()).verdict == UNKNOWN
 
 
 @with_and_without_calls
@@ -60,24 +60,24 @@ def test_idle_time_beyond_the_deadline_is_unknown(times, has_calls):
 )
 def test_a_gap_in_a_regular_feed_is_an_outage(rate, has_calls, gaps, of_limit, of_liveness):
     case = pushed(feed(rate, *gaps), has_calls=has_calls).case(recovery="< 4s")
-    assert (thresholds.check(case).verdict, liveness.check(case).verdict) == (of_limit, of_liveness)
+    assert (thresholds.assess(case).verdict, liveness.assess(case).verdict) == (of_limit, of_liveness)
 
 
 def test_later_pushes_show_that_a_feed_is_regular_after_an_early_fault():
-    assert thresholds.check(pushed(feed(1, (3, 9)), fault=(3, 6)).case(recovery="< 4s")).verdict == MISSED
+    assert thresholds.assess(pushed(feed(1, (3, 9)), fault=(3, 6)).case(recovery="< 4s")).verdict == MISSED
 
 
 @pytest.mark.parametrize(("limit", "verdict"), [("< 1s", MISSED), ("< 4s", UNKNOWN)])
 def test_failures_of_a_rare_push_still_count(limit, verdict):
     load = pushed(batches(*range(1, 40, 7))).at(TICK, [10.1, 11, 12], FAILED)
-    assert thresholds.check(load.case(recovery=limit)).verdict == verdict
+    assert thresholds.assess(load.case(recovery=limit)).verdict == verdict
 
 
 @pytest.mark.parametrize("tolerance", ["outages", "overload"])
 def test_a_tolerance_of_outages_does_not_excuse_a_gap_beyond_the_deadline(tolerance):
     load = pushed(batches(1, 9, 26, 33, 39))
     load.facts["tolerate"] = [tolerance]
-    assert liveness.check(load.case()).verdict == UNKNOWN
+    assert liveness.assess(load.case()).verdict == UNKNOWN
 
 
 @pytest.mark.parametrize(
@@ -92,4 +92,4 @@ def test_a_tolerance_of_outages_does_not_excuse_a_gap_beyond_the_deadline(tolera
 )
 def test_intervals_count_only_in_a_limit_that_names_them(figure, limit, logins, verdict):
     load = pushed(feed(0.5), has_calls=False).at(LOGIN, logins)
-    assert thresholds.check(load.case(**{figure: limit})).verdict == verdict
+    assert thresholds.assess(load.case(**{figure: limit})).verdict == verdict

@@ -14,6 +14,7 @@ from swarmproof.judge.judging import verdict_of
 from swarmproof.judge.kinds import NO_CONNECTION, NO_SUCCESS, UNREACHED_FILES
 from swarmproof.judge.kinds.table import default_next_step
 from swarmproof.judge.outages.ending import awaited
+from swarmproof.judge.public_check import as_check
 from swarmproof.judge.questions import DATA, REPLIES, TEST
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.evidence import CONNECTS, DATAGRAM_CONNECTS, CallFailure, Evidence, Place
@@ -64,7 +65,7 @@ class Session(Load):
 def test_redials_keep_their_row_and_leave_the_totals():
     case = Session().redial().send(CALL, 4).case(rate="> 5/s", fail_ratio="< 1%")
     assert (case.latency.summary().count, case.latency.summary(DIAL).failed) == (100, 30)
-    assert [result["measured"] for result in thresholds.check(case).evidence["results"]] == pytest.approx([4, 0])
+    assert [result["measured"] for result in thresholds.assess(case).evidence["results"]] == pytest.approx([4, 0])
 
 
 @pytest.mark.parametrize("limit", [{"rate": "> 1/s"}, {"fail_ratio": "< 1%"}])
@@ -73,12 +74,12 @@ def test_a_server_that_accepts_no_connection_misses_the_limits(calls, limit):
     load = Session(faults=()).at(DIAL, range(25), FAILED)
     if calls:
         load.send(CALL, 4, **calls)
-    assert thresholds.check(load.case(**limit)).verdict == MISSED
+    assert thresholds.assess(load.case(**limit)).verdict == MISSED
 
 
 def test_listeners_that_are_refused_until_the_end_miss_the_fail_ratio():
     case = Session().redial(25).send(TICK, 20, until_s=5).case(fail_ratio="< 1%")
-    assert (thresholds.check(case).verdict, liveness.check(case).verdict) == (MISSED, INVALID)
+    assert (thresholds.assess(case).verdict, liveness.assess(case).verdict) == (MISSED, INVALID)
 
 
 @pytest.mark.parametrize(
@@ -107,7 +108,7 @@ def test_only_what_a_missing_login_can_explain_is_unknown(name, requests, accept
     load = Session().redial(accepted_s).send(name, 20, **requests).observe(SETUP_NOT_REPEATED, range(accepted_s, 25))
     load.evidence.after_on_start |= {CALL, TICK}
     case = load.case(recovery=limit)
-    checks = liveness.check(case), thresholds.check(case)
+    checks = liveness.assess(case), thresholds.assess(case)
     assert tuple(check.verdict for check in checks) == expected
     assert all("on_connect" in check.reason for check in checks if check.verdict == UNKNOWN)
 
@@ -116,7 +117,7 @@ def test_only_what_a_missing_login_can_explain_is_unknown(name, requests, accept
 def test_a_missing_login_puts_an_invariant_in_doubt(times, expected):
     load = Session().observe(SETUP_NOT_REPEATED, times)
     load.facts["invariants"] = [{"name": "sum", "outcome": VIOLATED, "message": "7"}]
-    assert [check.verdict for check in invariants.checks(load.case())] == [expected]
+    assert [check.verdict for check in invariants.assess(load.case())] == [expected]
 
 
 @pytest.mark.parametrize(
@@ -133,32 +134,32 @@ def test_a_script_with_its_own_socket_must_dial_again_to_convict(dials, datagram
     load.evidence.heard.add("TCP ping")
     load.evidence.count_destination(f"127.0.0.1:{port}", 1)
     load.evidence.activity |= {CONNECTS: load.seconds(dials), DATAGRAM_CONNECTS: load.seconds(datagrams)}
-    assert liveness.check(load.case()).verdict == expected
+    assert liveness.assess(load.case()).verdict == expected
 
 
 @pytest.mark.parametrize(("refusals", "expected"), [((), UNKNOWN), (range(5, 25), INVALID)])
 def test_a_lost_connection_convicts_only_if_new_ones_are_refused(refusals, expected):
     load = Session().at(DIAL, [0]).at(DIAL, refusals, FAILED).send(CALL, 20, FOREVER)
-    assert liveness.check(load.observe(NOT_RECONNECTED, range(8, 25)).case()).verdict == expected
+    assert liveness.assess(load.observe(NOT_RECONNECTED, range(8, 25)).case()).verdict == expected
 
 
 @pytest.mark.parametrize("name", [LOGIN, TICK])
 def test_what_comes_with_each_connection_has_no_outage(name):
     load = Session(faults=[(5, 5.2)]).at(DIAL, [0, 5.2]).at(name, [0, 5.2], count=100).send(CALL, 20)
-    check = liveness.check(load.case())
+    check = liveness.assess(load.case())
     assert (check.verdict, [row["name"] for row in check.evidence["requests"]]) == (VALID, [CALL])
 
 
 @pytest.mark.parametrize("name", [LOGIN, TICK])
 def test_logins_and_pushes_do_not_stand_in_for_failing_tasks(name):
     case = Session().redial().send(name, 5).send(CALL, 5, between(0, 99)).case()
-    assert (liveness.check(case).verdict, protocol.check(case).verdict) == (UNKNOWN, UNKNOWN)
+    assert (liveness.assess(case).verdict, protocol.assess(case).verdict) == (UNKNOWN, UNKNOWN)
 
 
 def test_pushes_are_counted_apart_and_unchecked_replies_are_named():
     load = Session().at(TICK, [1]).at(CALL, [1], count=3)
     load.evidence.unchecked.add(CALL)
-    check = protocol.check(load.case())
+    check = protocol.assess(load.case())
     assert (check.verdict, check.evidence["replies_checked"], check.evidence["pushes"]) == (VALID, 3, 10)
     assert [CALL in line for line in check.not_checked] == [True]
 
@@ -167,7 +168,7 @@ def test_pushes_are_counted_apart_and_unchecked_replies_are_named():
 def test_accepted_errors_alone_are_not_valid(results, expected):
     load = Session().at(CALL, range(25), count=1).observe(ACCEPTED_ERRORS, range(25))
     case = load.at("rpc other", range(25), count=results).case()
-    assert (protocol.check(case).verdict, liveness.check(case).verdict) == (expected, expected)
+    assert (protocol.assess(case).verdict, liveness.assess(case).verdict) == (expected, expected)
 
 
 @pytest.mark.parametrize("start_s", [1000.0, 1000.25, 1000.5, 1000.75])
@@ -185,7 +186,7 @@ def test_the_outage_of_users_that_run_in_step_is_measured(start_s):
 def test_pushes_that_end_with_an_error_after_the_restart_have_not_recovered(later, verdict):
     load = Session().redial().send(CALL, 4, fails=between(5, 8))
     load.at(TICK, [*range(5), *later], count=2).at(TICK, [7.9], FAILED, count=2)
-    assert liveness.check(load.case()).verdict == verdict
+    assert liveness.assess(load.case()).verdict == verdict
 
 
 @pytest.mark.parametrize(("name", "is_awaited"), [("rpc listen", False), ("rpc report", True)])
@@ -193,12 +194,12 @@ def test_waits_for_pushes_that_failed_in_the_fault_are_not_awaited(name, is_awai
     load = Session().redial().send(CALL, 10, fails=between(5, 8)).at(TICK, [*range(5), *range(8, 25)])
     case = load.at(name, [6], FAILED, count=1).case()
     assert bool(awaited(case.outages.requests, case.faults)) == is_awaited
-    assert any(name in line for line in liveness.check(case).not_checked) == is_awaited
+    assert any(name in line for line in liveness.assess(case).not_checked) == is_awaited
 
 
 @pytest.mark.parametrize(("times", "notes"), [([], 1), ([3], 0)])
 def test_listeners_that_got_nothing_are_listed_as_not_checked(times, notes):
-    assert len(protocol.check(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes
+    assert len(protocol.assess(Session(faults=()).send(CALL, 4).at(TICK, times).case()).not_checked) == notes
 
 
 @pytest.mark.parametrize("raises", [False, True])
@@ -257,14 +258,14 @@ def test_the_result_after_a_restart_says_whom_the_server_blames(status):
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
     for _ in range(170):
         load.evidence.note_failed_status(CALL, status)
-    assert ("4xx" in liveness.check(load.case()).reason) == (status == 401)
+    assert ("4xx" in liveness.assess(load.case()).reason) == (status == 401)
 
 
 def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
     load = Session().at(CALL, range(5), count=200).at(CALL, range(5), FAILED, count=20).at(CALL, range(5, 25), FAILED)
     for _ in range(100):
         load.evidence.note_failed_status(CALL, 404)
-    check = liveness.check(load.case())
+    check = liveness.assess(load.case())
     assert check.verdict == INVALID
     assert "4xx" not in check.reason
 
@@ -300,7 +301,7 @@ def test_files_that_a_fault_spared_do_not_hide_a_possible_loss(kind, first):
 
 @pytest.mark.parametrize("name", [TICK, "rpc other"])
 def test_only_a_silent_request_may_be_intended(name):
-    check = liveness.check(Session().redial().send(CALL, 20).send(name, 20, until_s=5).case())
+    check = as_check(liveness.assess(Session().redial().send(CALL, 20).send(name, 20, until_s=5).case()))
     assert (check.verdict, "--tolerate" in check.next_step) == (UNKNOWN, name != TICK)
 
 
@@ -314,14 +315,14 @@ def test_calls_without_a_login_are_not_counted_as_reconnects():
 def test_a_few_pushes_that_a_fault_held_up_count_for_the_recovery_limit(quiet, verdict):
     seconds = [second for second in range(25) if second not in quiet]
     case = Session(faults=((10.5, 14),)).at(CALL, range(25), count=4).at(TICK, seconds, count=4).case(recovery="< 2s")
-    assert thresholds.check(case).verdict == verdict
+    assert thresholds.assess(case).verdict == verdict
     assert thresholds.evaluate(case, "recovery", "< 6s")[1] is True
 
 
 @pytest.mark.parametrize(("limit", "is_met"), [("< 2s", False), ("< 6s", True)])
 def test_a_gap_in_busy_pushes_meets_only_a_limit_that_is_longer(limit, is_met):
     load = Session(faults=((10.5, 14),)).send(CALL, 20).at(TICK, [*range(11), *range(14, 25)], count=100)
-    assert (thresholds.check(load.case(recovery=limit)).verdict == VALID) == is_met
+    assert (thresholds.assess(load.case(recovery=limit)).verdict == VALID) == is_met
 
 
 @pytest.mark.parametrize("age_s", [60, 1.8e9])
@@ -335,5 +336,5 @@ def test_a_reported_time_from_before_the_load_is_no_outage_and_meets_no_limit(ag
     for _ in range(3):
         load.recorder.record(CALL, load.ns(-age_s), load.ns(-age_s), load.ns(0.01))
     case = load.case(recovery="< 2s")
-    assert thresholds.check(case).verdict == verdict
+    assert thresholds.assess(case).verdict == verdict
     assert hang_until_s or not case.outages.incidents

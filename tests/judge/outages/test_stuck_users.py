@@ -63,4 +63,4 @@ def test_the_script_is_not_blamed_for_exceptions_while_the_server_stays_down(bac
     world.facts["tolerate"] = tolerate
     case, place = world.case(), Place(task="U.get", line="u.py:8", exception="JSONDecodeError", is_check=False)
     case.latency.evidence.raised[place] = Raised(1, "", Counter([world.ns(40) // 10**9]))
-    assert user_code.check(case).verdict == verdict
+    assert user_code.assess(case).verdict == verdict

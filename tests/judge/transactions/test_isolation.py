@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions import anomalies, levels
-from swarmproof.judge.transactions.check import check
+from swarmproof.judge.transactions.check import assess
 from swarmproof.judge.transactions.isolation import Isolation, judge_registers
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from tests.judge.transactions.agreement import judge_appends, run
@@ -145,27 +145,27 @@ def test_tiny_histories_agree_with_the_exhaustive_reference() -> None:
 
 
 def test_an_element_that_was_appended_twice_decides_nothing() -> None:
-    answer = check(judge_appends([txn("x+1"), txn("x+1"), txn("x[1,1]")]))
+    answer = assess(judge_appends([txn("x+1"), txn("x+1"), txn("x[1,1]")]))
     assert (answer.verdict, answer.reason[:28]) == (UNKNOWN, "1 was appended to x twice: o")
 
 
 def test_the_claim_decides_the_verdict() -> None:
     skew = judge_appends(PLANTED[A.WRITE_SKEW][0])
-    assert check(skew, levels.SNAPSHOT).verdict == VALID
-    answer = check(skew, levels.SERIALIZABLE)
+    assert assess(skew, levels.SNAPSHOT).verdict == VALID
+    answer = assess(skew, levels.SERIALIZABLE)
     assert answer.verdict == INVALID
     assert answer.counterexample is not None
     assert len(answer.counterexample["operations"]) == 2
     assert answer.evidence["weakest_refuted"] == [levels.SERIALIZABLE]
-    assert check(judge_appends([txn("x+1")])).verdict == UNKNOWN
+    assert assess(judge_appends([txn("x+1")])).verdict == UNKNOWN
 
 
 def test_without_times_nothing_is_said_of_real_time() -> None:
     stale = [txn("x+1", 0, 10), txn("x[]", 20, 30), txn("x[1]", 40, 50)]
-    assert check(judge_appends(stale), levels.STRICT_SERIALIZABLE).verdict == INVALID
+    assert assess(judge_appends(stale), levels.STRICT_SERIALIZABLE).verdict == INVALID
     untimed = judge_appends(stale, timed=False)
-    assert check(untimed, levels.STRICT_SERIALIZABLE).verdict == UNKNOWN
-    assert check(untimed, levels.SERIALIZABLE).verdict == VALID
+    assert assess(untimed, levels.STRICT_SERIALIZABLE).verdict == UNKNOWN
+    assert assess(untimed, levels.SERIALIZABLE).verdict == VALID
 
 
 @pytest.mark.parametrize(("judge", "write"), [(judge_appends, "append"), (judge_registers, "w")])
@@ -177,15 +177,15 @@ def test_who_is_not_named_has_no_session(judge: Callable[[list[Event]], Isolatio
     ]
     assert levels.SESSION_SERIALIZABLE not in judge(events).refuted
     named = [event._replace(client=7) for event in events]
-    assert check(judge(named), levels.SESSION_SERIALIZABLE).verdict == INVALID
+    assert assess(judge(named), levels.SESSION_SERIALIZABLE).verdict == INVALID
 
 
 @pytest.mark.parametrize(("judge", "write"), [(judge_appends, "append"), (judge_registers, "w")])
 def test_an_answer_that_holds_no_values_read_nothing(judge: Callable[[list[Event]], Isolation], write: str) -> None:
     events = [Event(0, "txn", [[write, "x", 1]], 0, 1, "ok"), Event(1, "txn", [["r", "x", None]], 2, 3, "ok")]
-    assert check(judge(events), levels.STRICT_SERIALIZABLE).verdict == INVALID
+    assert assess(judge(events), levels.STRICT_SERIALIZABLE).verdict == INVALID
     untold = [events[0], events[1]._replace(told=False)]
-    assert check(judge(untold), levels.STRICT_SERIALIZABLE).verdict == UNKNOWN
+    assert assess(judge(untold), levels.STRICT_SERIALIZABLE).verdict == UNKNOWN
 
 
 def test_thousands_of_unread_appends_take_no_time() -> None:
@@ -203,8 +203,8 @@ def test_a_lost_update_is_found_among_any_number_of_unread_appends(between: int)
 
 def test_the_weakest_level_that_is_refuted_is_named_beside_the_claimed_one() -> None:
     aborted = [txn("x+1", status="fail"), txn("x[1]")]
-    assert check(judge_appends(aborted)).reason.startswith("not serializable, nor read committed: aborted read (G1a)")
-    assert check(judge_appends(aborted), "read committed").reason.startswith("not read committed: aborted read (G1a)")
+    assert assess(judge_appends(aborted)).reason.startswith("not serializable, nor read committed: aborted read (G1a)")
+    assert assess(judge_appends(aborted), "read committed").reason.startswith("not read committed: aborted read (G1a)")
 
 
 def test_what_one_client_did_in_between_is_no_part_of_the_proof() -> None:

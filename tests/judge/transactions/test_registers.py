@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions import anomalies, isolation, levels, order_search, version_orders
-from swarmproof.judge.transactions.check import check
+from swarmproof.judge.transactions.check import assess
 from swarmproof.judge.transactions.isolation import judge_registers
 from swarmproof.judge.transactions.registers import read_registers
 from swarmproof.judge.transactions.schedule import Schedule
@@ -79,7 +79,7 @@ def test_an_honest_database_is_never_accused(kind: str) -> None:
 @pytest.mark.parametrize("kind", KEEPS)
 def test_a_large_honest_history_is_decided_in_full(kind: str) -> None:
     found = judge_registers([as_registers(event) for event in history(kind, 5000, seed=3)])
-    assert (check(found, KEEPS[kind]).verdict, found.unsettled) == (VALID, set())
+    assert (assess(found, KEEPS[kind]).verdict, found.unsettled) == (VALID, set())
 
 
 def give_up(*_: Any) -> bool:
@@ -93,7 +93,7 @@ def test_thousands_of_further_writes_do_not_acquit(monkeypatch: pytest.MonkeyPat
     if not schedules:
         monkeypatch.setattr(Schedule, "exists", give_up)
     further = [txn(f"{key}={number}", 10 * number, 10 * number + 5) for number in range(100, 3300)]
-    answer = check(judge_registers([*PLANTED[A.NO_ORDER][0], *further]))
+    answer = assess(judge_registers([*PLANTED[A.NO_ORDER][0], *further]))
     assert answer.verdict == INVALID
     assert answer.counterexample
     assert [one["name"] for one in answer.counterexample["operations"]] == ["T0", "T1", "T2"]
@@ -103,7 +103,7 @@ def test_windows_without_an_anomaly_do_not_establish_a_level(monkeypatch: pytest
     monkeypatch.setattr(Schedule, "exists", give_up)
     monkeypatch.setattr(order_search, "MAX_TRANSACTIONS", 50)
     events = [as_registers(event) for event in history("serial", 200, keys=3, per_key=10**6)]
-    assert check(judge_registers(events)).verdict == UNKNOWN
+    assert assess(judge_registers(events)).verdict == UNKNOWN
 
 
 @pytest.mark.extended
@@ -142,10 +142,10 @@ def test_tiny_histories_agree_with_the_exhaustive_reference() -> None:
 
 def test_a_search_that_takes_too_long_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     events = [as_registers(event) for event in history("serial", 40, seed=1)]
-    assert check(judge_registers(events)).verdict == VALID
+    assert assess(judge_registers(events)).verdict == VALID
     monkeypatch.setattr(version_orders.Budget, "take", give_up)
     monkeypatch.setattr(Schedule, "exists", give_up)
-    assert check(judge_registers(events)).verdict == UNKNOWN
+    assert assess(judge_registers(events)).verdict == UNKNOWN
 
 
 @pytest.mark.extended
@@ -165,14 +165,14 @@ def test_the_search_for_an_order_takes_back_its_choices_instead_of_copying_the_g
 
 def test_a_level_whose_search_was_given_up_is_not_said_to_stand(monkeypatch: pytest.MonkeyPatch) -> None:
     events = [as_registers(event) for event in history("serial", 40, seed=1)]
-    assert "also satisfies strict serializable" in check(judge_registers(events)).reason
+    assert "also satisfies strict serializable" in assess(judge_registers(events)).reason
 
     def decide(transactions: Any, level: str) -> order_search.Answer:
         is_strict = level == levels.STRICT_SERIALIZABLE
         return order_search.Answer(None) if is_strict else order_search.decide(transactions, level)
 
     monkeypatch.setattr(isolation, "decide", decide)
-    answer = check(judge_registers(events))
+    answer = assess(judge_registers(events))
     assert answer.verdict == VALID
     assert levels.STRICT_SERIALIZABLE not in answer.evidence["strongest_standing"]
     assert "strict" not in answer.reason
@@ -180,7 +180,7 @@ def test_a_level_whose_search_was_given_up_is_not_said_to_stand(monkeypatch: pyt
 
 
 def test_a_value_that_was_written_twice_decides_nothing() -> None:
-    answer = check(judge_registers([txn("x=1"), txn("x=1"), txn("x:1")]))
+    answer = assess(judge_registers([txn("x=1"), txn("x=1"), txn("x:1")]))
     assert (answer.verdict, answer.reason[:26]) == (UNKNOWN, "1 was written to x twice: ")
 
 

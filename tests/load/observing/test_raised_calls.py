@@ -98,11 +98,11 @@ def raising(seconds, failure=CONNECTION, successes=range(25), **named):
 )
 def test_no_limit_is_met_by_leaving_them_out(failure, left, right, holds):
     case = raising(range(5, 8), failure).at("GET /", range(25)).case(**{left: right})
-    assert thresholds.check(case).evidence["results"][0]["holds"] is holds
+    assert thresholds.assess(case).evidence["results"][0]["holds"] is holds
 
 
 def test_a_fault_explains_only_broken_calls_that_stop():
-    assert user_code.check(raising(range(5, 8)).case()).verdict == "valid"
+    assert user_code.assess(raising(range(5, 8)).case()).verdict == "valid"
     for load in (
         raising(range(5, 8), POSSIBLE),
         raising(range(2, 8)),
@@ -110,7 +110,7 @@ def test_a_fault_explains_only_broken_calls_that_stop():
         raising(range(5, 8), successes=range(5)),
         raising(range(18, 25), faults=((18, 20),)),
     ):
-        assert user_code.check(load.case()).verdict == "unknown"
+        assert user_code.assess(load.case()).verdict == "unknown"
 
 
 SCRIPT = """

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from swarmproof.targets.runtime.ports import free_ports
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.console import answers_in
 
 SCRIPT = """

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.records.histories.operations import HistoryError, read_jsonl
+from swarmproof.records.histories.jsonl import read_jsonl
+from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.storage.json_maps import JsonMaps
 from swarmproof.records.storage.saved_files import opened_as_utf8
 

@@ -10,7 +10,9 @@ from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.running.plan.built_in import built_in_plans, plan_files
 from swarmproof.running.plan.errors import PlanError, line_of
 from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import CommandTable, RaftTable, load_plan, parse_plan
+from swarmproof.running.plan.schema import load_plan, parse_plan
+from swarmproof.systems.command.config import CommandTable
+from swarmproof.targets.tables import QuorumTable
 
 PLAN = """\
 title = "Leader killed twice"
@@ -62,7 +64,7 @@ def test_a_plan_is_what_it_says() -> None:
         "2000",
         60.0,
     )
-    assert isinstance(plan.target[1], RaftTable)
+    assert isinstance(plan.target[1], QuorumTable)
     assert plan.faults() == [
         FaultSpec("kill", "leader", every_s=20.0, jitter_s=2.0, heal_after_s=5.0),
         FaultSpec("pause", "n2", at_s=10.0, heal_after_s=3.0),

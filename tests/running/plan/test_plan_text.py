@@ -9,8 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import CommandTable, load_plan
-from swarmproof.running.plan.text import decode_plan, with_home
+from swarmproof.running.plan.schema import load_plan
+from swarmproof.running.plan.text import decode_plan
+from swarmproof.systems.command.config import CommandTable
+from swarmproof.targets.tables import with_home
 
 PLAN = 'title = "für alle"\n\n[[target]]\nkind = "envelope"\n\n[load]\nlocustfile = "envelope"\n'
 SAVED = {

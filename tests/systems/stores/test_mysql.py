@@ -20,7 +20,7 @@ from swarmproof.systems.mysql.galera import GaleraTarget
 from swarmproof.systems.mysql.galera_node import GaleraMember
 from swarmproof.systems.mysql.store import TABLE, MySqlStore, TableTaken
 from swarmproof.systems.mysql.transactions import LOCKED, READ_WRITE
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.accounts import ACCOUNTS, BALANCE
 from swarmproof.targets.stores.answering import answer
@@ -44,7 +44,7 @@ def server() -> Iterator[GaleraMember]:
         subprocess.run([*command, "-out", certificate], check=True, capture_output=True)
         key.chmod(0o644)
         settings = {"innodb_lock_wait_timeout": 1, "ssl_cert": str(certificate), "ssl_key": str(key)}
-        target = GaleraTarget(1, Surroundings(guard, folder / "nodes"), settings=settings)
+        target = GaleraTarget(1, Context(guard, folder / "nodes"), settings=settings)
         target.start()
         yield target.members[0]
         target.stop()

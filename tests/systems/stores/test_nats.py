@@ -23,7 +23,7 @@ from swarmproof.protocols.kv import (
 )
 from swarmproof.systems.nats.store import NatsStore
 from swarmproof.systems.nats.target import NatsTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.answering import answer
@@ -40,7 +40,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterMember]:
     require_nats()
     folder: Path = tmp_path_factory.mktemp("nats")
     with Guard() as guard:
-        target = NatsTarget(1, Surroundings(guard, folder / "nodes"), settings={"max_payload": 4096})
+        target = NatsTarget(1, Context(guard, folder / "nodes"), settings={"max_payload": 4096})
         target.start()
         yield target.members[0]
         target.stop()

@@ -14,7 +14,7 @@ import pytest
 from nats.js.errors import APIError
 
 from swarmproof.systems.nats.target import NatsTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, listens
@@ -218,7 +218,7 @@ def test_a_whole_run_over_tls(certificates: Certificates, tmp_path: Path) -> Non
 def test_any_server_of_a_cluster_will_do_and_replication_is_intact(tmp_path: Path) -> None:
     require_nats()
     with Guard() as guard:
-        target = NatsTarget(3, Surroundings(guard, tmp_path))
+        target = NatsTarget(3, Context(guard, tmp_path))
         target.start()
         urls = [f"nats://{LOOPBACK}:{member.port}" for member in target.members]
         _create(urls[0], "orders", num_replicas=3)

@@ -15,7 +15,7 @@ from swarmproof.protocols.kv import KvRequest as Ask
 from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.store import TABLE, PostgresStore, TableTaken
 from swarmproof.systems.postgres.target import PostgresTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.store import Node, NotDone
@@ -32,7 +32,7 @@ PREFIX = "it's \\ %m "
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PostgresMember]:
     require_postgres()
     with Guard() as guard:
-        around = Surroundings(guard, tmp_path_factory.mktemp("postgres"))
+        around = Context(guard, tmp_path_factory.mktemp("postgres"))
         target = PostgresTarget(1, around, settings={"log_line_prefix": PREFIX, "fsync": False, "work_mem": 1024})
         target.start()
         yield target.members[0]

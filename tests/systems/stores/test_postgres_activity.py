@@ -10,7 +10,7 @@ from psycopg import sql
 
 from swarmproof.protocols.kv import GET, KvRequest
 from swarmproof.systems.postgres.target import PostgresTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.activity import StoreActivity
 from tests.support.components import require_postgres
@@ -30,7 +30,7 @@ TABLES = (
 def target(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PostgresTarget]:
     require_postgres()
     with Guard() as guard:
-        around = Surroundings(guard, tmp_path_factory.mktemp("postgres"))
+        around = Context(guard, tmp_path_factory.mktemp("postgres"))
         target = PostgresTarget(1, around, settings={"fsync": False, "max_connections": MAX_CONNECTIONS})
         target.start()
         with psycopg.connect(target.references()["url"], autocommit=True) as connection:
@@ -156,7 +156,7 @@ def test_a_paused_server_has_no_activity_until_it_resumes(target: PostgresTarget
 def test_a_cluster_counts_the_clients_of_replicas_but_not_replication(tmp_path_factory: pytest.TempPathFactory) -> None:
     require_postgres()
     with Guard() as guard:
-        target = PostgresTarget(3, Surroundings(guard, tmp_path_factory.mktemp("cluster")), settings={"fsync": False})
+        target = PostgresTarget(3, Context(guard, tmp_path_factory.mktemp("cluster")), settings={"fsync": False})
         target.start()
         try:
             with psycopg.connect(

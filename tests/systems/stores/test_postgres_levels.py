@@ -8,9 +8,10 @@ import pytest
 
 from swarmproof.judge import INVALID, VALID, judge
 from swarmproof.judge.verdict import Check
-from swarmproof.records.histories.events import BANK, LIST_APPEND, TRANSACTION, EventLog
+from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.targets.stores.store import NotDone
+from swarmproof.workloads.bank import NAME as BANK
 from tests.systems.stores.test_postgres import Connect, connect, server  # noqa: F401
 from tests.users.store.small_steps import asked, read_back
 

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
 from swarmproof.systems.rabbitmq.target import RabbitMqTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.store import Node
@@ -23,7 +23,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterMember]:
     require_rabbitmq()
     folder: Path = tmp_path_factory.mktemp("rabbitmq")
     with Guard() as guard:
-        target = RabbitMqTarget(1, Surroundings(guard, folder / "nodes"))
+        target = RabbitMqTarget(1, Context(guard, folder / "nodes"))
         target.start()
         yield target.members[0]
         target.stop()

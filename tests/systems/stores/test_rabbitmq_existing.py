@@ -12,7 +12,7 @@ import pytest
 
 from swarmproof.systems.rabbitmq.node import queues_at
 from swarmproof.systems.rabbitmq.target import PLUGINS, RabbitMqTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
@@ -67,7 +67,7 @@ class Server(RabbitMqTarget):
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     require_rabbitmq()
     with Guard() as guard:
-        target = Server(1, Surroundings(guard, tmp_path_factory.mktemp("rabbitmq")))
+        target = Server(1, Context(guard, tmp_path_factory.mktemp("rabbitmq")))
         target.start()
         yield target
         target.stop()
@@ -179,7 +179,7 @@ def test_replication_is_intact(tmp_path: Path) -> None:
     require_rabbitmq()
     quorum = {"x-queue-type": "quorum"}
     with Guard() as guard:
-        target = RabbitMqTarget(2, Surroundings(guard, tmp_path), settings={"net_ticktime": 60})
+        target = RabbitMqTarget(2, Context(guard, tmp_path), settings={"net_ticktime": 60})
         target.start()
         first, second = (f"{LOOPBACK}:{member.port}" for member in target.members)
         with _owner(first) as sender, _owner(second) as receiver:

@@ -22,7 +22,7 @@ from swarmproof.protocols.kv import (
 )
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import RedisTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.answering import answer
@@ -36,7 +36,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterMember]:
     require("redis-server")
     folder: Path = tmp_path_factory.mktemp("redis")
     with Guard() as guard:
-        target = RedisTarget(1, Surroundings(guard, folder / "nodes"))
+        target = RedisTarget(1, Context(guard, folder / "nodes"))
         target.start()
         yield target.members[0]
         target.stop()

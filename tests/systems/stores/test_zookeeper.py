@@ -10,7 +10,7 @@ import pytest
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, OK, PUT, UNKNOWN, KvRequest
 from swarmproof.systems.zookeeper.store import ZooKeeperStore
 from swarmproof.systems.zookeeper.target import ZooKeeperTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.stores
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterMember]:
     require_zookeeper()
     with Guard() as guard:
-        target = ZooKeeperTarget(1, Surroundings(guard, tmp_path_factory.mktemp("zookeeper") / "nodes"))
+        target = ZooKeeperTarget(1, Context(guard, tmp_path_factory.mktemp("zookeeper") / "nodes"))
         target.start()
         yield target.members[0]
         target.stop()
@@ -115,7 +115,7 @@ def test_missing_packages_are_told_with_the_command_that_installs_them(
 ) -> None:
     monkeypatch.setenv("PATH", "")
     with Guard() as guard, pytest.raises(TargetNotStarted, match="apt-get install zookeeper default-jre-headless"):
-        ZooKeeperTarget(3, Surroundings(guard, tmp_path_factory.mktemp("none")))
+        ZooKeeperTarget(3, Context(guard, tmp_path_factory.mktemp("none")))
 
 
 @pytest.mark.parametrize(
@@ -129,7 +129,7 @@ def test_missing_packages_are_told_with_the_command_that_installs_them(
 def test_a_refused_setting_is_one_sentence(settings: dict[str, str | int], reason: str, tmp_path: Path) -> None:
     require_zookeeper()
     with Guard() as guard, pytest.raises(TargetNotStarted) as refusal:
-        ZooKeeperTarget(1, Surroundings(guard, tmp_path), settings=settings).start()
+        ZooKeeperTarget(1, Context(guard, tmp_path), settings=settings).start()
     assert str(refusal.value) == f"cannot start zookeeper: invalid settings: {reason}"
 
 

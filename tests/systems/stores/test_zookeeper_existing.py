@@ -13,7 +13,7 @@ from kazoo.security import make_acl, make_digest_acl
 
 from swarmproof.systems.zookeeper.store import DELETE_BATCH
 from swarmproof.systems.zookeeper.target import JAVA, JAVA_OPTIONS, LIBRARY, LOGGER, MAIN, ZooKeeperTarget
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, listens
@@ -172,7 +172,7 @@ def test_a_whole_run_over_tls(server: Server, tmp_path: Path) -> None:
 def test_roles_are_found_and_replication_is_intact(tmp_path: Path) -> None:
     require_zookeeper()
     with Guard() as guard:
-        target = ZooKeeperTarget(3, Surroundings(guard, tmp_path), settings={"syncLimit": 50})
+        target = ZooKeeperTarget(3, Context(guard, tmp_path), settings={"syncLimit": 50})
         target.start()
         roles = Housekeeper.at(target.address, MARK).preflight().roles
         assert sorted(roles.values()) == ["follower", "follower", "leader"]

@@ -15,7 +15,7 @@ from swarmproof.records.histories.operations import Operation
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.plan.warnings import warnings
 from swarmproof.systems.etcd.target import EtcdTarget, fixed_for_pauses, installed, reason_against
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import write_somewhere
 from swarmproof.targets.runtime.errors import TargetNotStarted
@@ -34,7 +34,7 @@ def _forget_the_program() -> Iterator[None]:
 
 
 @pytest.fixture
-def etcd(around: Surroundings) -> Iterator[EtcdTarget]:
+def etcd(around: Context) -> Iterator[EtcdTarget]:
     require("etcd")
     cluster = EtcdTarget(3, around)
     cluster.start()
@@ -152,7 +152,7 @@ def _program(folder: Path, text: str) -> None:
 
 
 def test_a_bad_version_on_this_machine_is_one_sentence(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     _program(tmp_path, "echo 'etcd Version: 3.5.1'")
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -160,9 +160,7 @@ def test_a_bad_version_on_this_machine_is_one_sentence(
         EtcdTarget(3, around)
 
 
-def test_a_program_that_is_not_etcd_is_told(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
-) -> None:
+def test_a_program_that_is_not_etcd_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context) -> None:
     _program(tmp_path, "echo hello")
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(TargetNotStarted, match="prints no version; is it etcd"):
@@ -170,7 +168,7 @@ def test_a_program_that_is_not_etcd_is_told(
 
 
 def test_a_missing_program_is_told_with_its_package(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(TargetNotStarted, match="install the package etcd-server"):
@@ -198,7 +196,7 @@ def test_versions_that_read_stale_after_a_pause_name_the_first_that_does_not(
 
 @pytest.mark.parametrize(("version", "advised"), [("3.4.23", "etcd 3.4.42"), ("3.6.9", "")])
 def test_a_plan_that_pauses_such_a_version_says_so_before_the_start(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings, version: str, advised: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context, version: str, advised: str
 ) -> None:
     _program(tmp_path, f"echo 'etcd Version: {version}'")
     monkeypatch.setenv("PATH", str(tmp_path))

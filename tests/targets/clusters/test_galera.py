@@ -17,7 +17,7 @@ from swarmproof.systems.mysql.galera import GaleraTarget
 from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import find_mariadb
 from swarmproof.systems.mysql.store import MySqlStore
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.network.links import PEERS, LinkControl
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
@@ -45,7 +45,7 @@ def cluster(folder: Path) -> Iterator[tuple[GaleraTarget, LinkControl]]:
     require_galera()
     with Guard() as guard:
         links = LinkControl(guard, folder / "nodes")
-        target = GaleraTarget(3, Surroundings(guard, folder / "nodes", link_control=links), links=[PEERS])
+        target = GaleraTarget(3, Context(guard, folder / "nodes", link_control=links), links=[PEERS])
         try:
             target.start()
             yield target, links
@@ -138,7 +138,7 @@ def test_a_setting_that_cannot_be_is_one_sentence(
 ) -> None:
     require_galera()
     with pytest.raises(TargetError) as refusal:
-        GaleraTarget(1, Surroundings(guard, folder / "refused"), settings=settings).start()
+        GaleraTarget(1, Context(guard, folder / "refused"), settings=settings).start()
     assert str(refusal.value) == f"cannot start galera: {sentence}"
 
 
@@ -147,7 +147,7 @@ def test_one_node_with_settings_in_a_run_directory_that_its_user_cannot_enter(gu
     closed = folder / "closed"
     closed.mkdir(mode=0o700)
     settings = {"wsrep_sync_wait": 15, "innodb-snapshot-isolation": True, "wsrep_provider_options": "gcs.fc_limit=99"}
-    target = GaleraTarget(1, Surroundings(guard, closed / "nodes"), settings=settings)
+    target = GaleraTarget(1, Context(guard, closed / "nodes"), settings=settings)
     target.start()
     member = target.members[0]
     store = MySqlStore()
@@ -172,7 +172,7 @@ def test_a_cluster_that_starts_leaves_the_temporary_tables_of_other_servers(guar
     require_galera()
     with tempfile.NamedTemporaryFile(prefix="#sql-temptable-", suffix=".MAI", dir="/tmp") as table:
         galera_programs.MariaDbPrograms(guard).give(Path(table.name))
-        target = GaleraTarget(1, Surroundings(guard, folder / "beside"))
+        target = GaleraTarget(1, Context(guard, folder / "beside"))
         target.start()
         target.stop()
         assert Path(table.name).exists()

@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvRequest
 from swarmproof.systems.nats.target import NatsTarget, configuration, find_nats
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from tests.support.components import require_nats
 
@@ -25,7 +25,7 @@ def _forget_the_program() -> Iterator[None]:
 
 
 @pytest.mark.stores
-def test_another_server_leads_after_a_kill_and_the_old_one_catches_up(around: Surroundings) -> None:
+def test_another_server_leads_after_a_kill_and_the_old_one_catches_up(around: Context) -> None:
     require_nats()
     nats = NatsTarget(3, around, settings={"sync_interval": "always"})
     nats.start()
@@ -60,7 +60,7 @@ def test_another_server_leads_after_a_kill_and_the_old_one_catches_up(around: Su
 
 
 @pytest.mark.stores
-def test_a_cluster_that_one_server_does_not_join_is_started_again(around: Surroundings) -> None:
+def test_a_cluster_that_one_server_does_not_join_is_started_again(around: Context) -> None:
     class WithStuckServer(NatsTarget):
         def _introduce(self) -> None:
             self.members[-1].process.pause()
@@ -82,7 +82,7 @@ def test_a_cluster_that_one_server_does_not_join_is_started_again(around: Surrou
 
 
 @pytest.mark.stores
-def test_a_setting_that_nats_does_not_take_is_told_in_its_words(around: Surroundings) -> None:
+def test_a_setting_that_nats_does_not_take_is_told_in_its_words(around: Context) -> None:
     require_nats()
     nats = NatsTarget(1, around, settings={"max_paylod": "2MB"})
     with pytest.raises(TargetNotStarted, match=r'^cannot start nats: .* unknown field "max_paylod"$') as caught:
@@ -108,7 +108,7 @@ def test_settings_are_written_as_nats_reads_them() -> None:
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(
-    settings: dict[str, str | int], words: str, around: Surroundings
+    settings: dict[str, str | int], words: str, around: Context
 ) -> None:
     with pytest.raises(TargetNotStarted, match=words):
         NatsTarget(1, around, settings=settings)
@@ -122,7 +122,7 @@ def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(
     ],
 )
 def test_another_program_or_an_old_version_is_one_sentence(
-    says: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    says: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     path = tmp_path / "nats-server"
     path.write_text(f"#!/bin/sh\necho '{says}'\n")
@@ -133,7 +133,7 @@ def test_another_program_or_an_old_version_is_one_sentence(
 
 
 def test_a_missing_program_is_told_with_the_command_that_installs_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(TargetNotStarted, match="install it: apt install nats-server"):

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.protocols.kv import APPEND, GET, OK, KvRequest
 from swarmproof.systems.patroni.target import PatroniTarget
 from swarmproof.systems.postgres.programs import find_postgres
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from tests.support.components import require, require_postgres
 
@@ -17,7 +17,7 @@ SOON = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "fsync": False}
 
 
 @pytest.fixture
-def patroni(around: Surroundings) -> Iterator[PatroniTarget]:
+def patroni(around: Context) -> Iterator[PatroniTarget]:
     require_postgres()
     require("etcd")
     require("patroni")
@@ -56,7 +56,7 @@ def test_a_killed_primary_is_replaced_and_taken_back(patroni: PatroniTarget) -> 
     assert {path.name for path in left} <= {"log"}
 
 
-def test_without_patroni_the_package_is_named(around: Surroundings, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_patroni_the_package_is_named(around: Context, monkeypatch: pytest.MonkeyPatch) -> None:
     require_postgres()
     find_postgres()  # found before it is out of sight
     monkeypatch.setenv("PATH", "")

@@ -18,7 +18,7 @@ from swarmproof.systems.postgres.failover import RECEIVED, Failover
 from swarmproof.systems.postgres.node import PostgresMember
 from swarmproof.systems.postgres.programs import Programs, find_postgres
 from swarmproof.systems.postgres.target import PostgresTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.errors import TargetError, TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.stores.accounts import TABLE
@@ -50,7 +50,7 @@ def make(guard: Guard, folder: Path, said: list[str]) -> Iterator[Make]:
 
     def target(nodes: int = 3, within: Path = folder, **settings: str | int | bool) -> PostgresTarget:
         require_postgres()
-        around = Surroundings(guard, within / "nodes", say=said.append)
+        around = Context(guard, within / "nodes", say=said.append)
         made.append(PostgresTarget(nodes, around, settings={"fsync": False, **settings}))  # it waits for no disk
         return made[-1]
 

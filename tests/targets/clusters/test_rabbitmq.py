@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.systems.rabbitmq.target import RabbitMqTarget, configuration, find_rabbitmq
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.sockets.ports import is_free
 from tests.support.components import require_rabbitmq
@@ -18,7 +18,7 @@ DEADLINE_S = 60.0
 
 
 @pytest.mark.stores
-def test_another_server_leads_after_a_kill_and_the_old_one_comes_back(around: Surroundings) -> None:
+def test_another_server_leads_after_a_kill_and_the_old_one_comes_back(around: Context) -> None:
     require_rabbitmq()
     rabbitmq = RabbitMqTarget(3, around)
     rabbitmq.start()
@@ -44,7 +44,7 @@ def test_another_server_leads_after_a_kill_and_the_old_one_comes_back(around: Su
 
 @pytest.mark.stores
 def test_a_name_server_whose_port_was_taken_meanwhile_gets_another(
-    around: Surroundings, monkeypatch: pytest.MonkeyPatch
+    around: Context, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     require_rabbitmq()
     rabbitmq = RabbitMqTarget(1, around)
@@ -65,7 +65,7 @@ def test_a_name_server_whose_port_was_taken_meanwhile_gets_another(
 
 
 @pytest.mark.stores
-def test_a_setting_that_rabbitmq_does_not_take_is_told_in_its_words(around: Surroundings) -> None:
+def test_a_setting_that_rabbitmq_does_not_take_is_told_in_its_words(around: Context) -> None:
     require_rabbitmq()
     rabbitmq = RabbitMqTarget(1, around, settings={"vm_memory_high_watermrk": 0.4})
     with pytest.raises(TargetNotStarted, match="vm_memory_high_watermrk") as caught:
@@ -93,14 +93,14 @@ def test_settings_are_written_as_rabbitmq_reads_them() -> None:
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(
-    settings: dict[str, str | int], words: str, around: Surroundings
+    settings: dict[str, str | int], words: str, around: Context
 ) -> None:
     with pytest.raises(TargetNotStarted, match=words):
         RabbitMqTarget(1, around, settings=settings)
 
 
 def test_a_missing_program_is_told_with_the_command_that_installs_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr("swarmproof.systems.rabbitmq.target.SBIN", str(tmp_path))
@@ -108,7 +108,7 @@ def test_a_missing_program_is_told_with_the_command_that_installs_it(
         RabbitMqTarget(3, around)
 
 
-def test_an_old_version_is_one_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings) -> None:
+def test_an_old_version_is_one_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context) -> None:
     install(tmp_path, "lib/rabbitmq_server-3.7.28", "3.7.28")
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     with pytest.raises(TargetNotStarted, match=r"is version 3\.7; install 3\.8 or newer"):

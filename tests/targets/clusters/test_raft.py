@@ -11,7 +11,7 @@ import pytest
 from swarmproof.protocols.kv import APPEND, CAS, GET, NOT_FOUND, OK, PUT, STATUS, KvRequest
 from swarmproof.running.building import build_targets, table_for
 from swarmproof.systems.raft.target import RaftTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.kv_client import KvConnection, write_somewhere
 from swarmproof.targets.runtime.errors import TargetNotReady, TargetNotStarted
@@ -22,7 +22,7 @@ from tests.support.processes import wait_until
 DEADLINE_S = 30.0
 
 
-def test_a_cluster_elects_survives_its_leader_and_takes_it_back(around: Surroundings) -> None:
+def test_a_cluster_elects_survives_its_leader_and_takes_it_back(around: Context) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
     watch = cluster.watch
@@ -65,7 +65,7 @@ def test_a_cluster_elects_survives_its_leader_and_takes_it_back(around: Surround
 
 
 @pytest.mark.extended
-def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -> None:
+def test_the_secret_is_private_and_goes_with_the_cluster(around: Context) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()
     secret = around.nodes_dir / "raft.secret"
@@ -77,7 +77,7 @@ def test_the_secret_is_private_and_goes_with_the_cluster(around: Surroundings) -
 
 
 @pytest.mark.extended
-def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -> None:
+def test_a_paused_leader_is_replaced_and_does_not_answer(around: Context) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
     first = cluster.leader()
@@ -94,7 +94,7 @@ def test_a_paused_leader_is_replaced_and_does_not_answer(around: Surroundings) -
 
 
 @pytest.mark.extended
-def test_a_majority_that_is_gone_leaves_no_leader(around: Surroundings) -> None:
+def test_a_majority_that_is_gone_leaves_no_leader(around: Context) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
     for member in cluster.members[:2]:
@@ -108,7 +108,7 @@ def test_a_majority_that_is_gone_leaves_no_leader(around: Surroundings) -> None:
     cluster.stop()
 
 
-def test_a_client_port_in_use_is_one_sentence(around: Surroundings) -> None:
+def test_a_client_port_in_use_is_one_sentence(around: Context) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         cluster = RaftTarget(1, around, ports=[port])
@@ -118,7 +118,7 @@ def test_a_client_port_in_use_is_one_sentence(around: Surroundings) -> None:
 
 
 @pytest.mark.extended
-def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) -> None:
+def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Context) -> None:
     cluster = RaftTarget(1, around)
     taken_port = cluster.members[0].port
     with socket.create_server(("127.0.0.1", taken_port)):
@@ -128,7 +128,7 @@ def test_a_port_that_somebody_takes_meanwhile_is_replaced(around: Surroundings) 
 
 
 @pytest.mark.extended
-def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) -> None:
+def test_a_node_that_cannot_start_leaves_no_other_running(around: Context) -> None:
     cluster = RaftTarget(3, around, arguments=["--no-such-option"])
     with pytest.raises(TargetNotStarted, match="no-such-option"):
         cluster.start()
@@ -136,7 +136,7 @@ def test_a_node_that_cannot_start_leaves_no_other_running(around: Surroundings) 
 
 
 @pytest.mark.extended
-def test_requests_are_pipelined_and_come_back_by_position(around: Surroundings) -> None:
+def test_requests_are_pipelined_and_come_back_by_position(around: Context) -> None:
     cluster = RaftTarget(1, around)
     cluster.start()
     with KvConnection("127.0.0.1", cluster.members[0].port) as connection:
@@ -160,14 +160,14 @@ def test_nodes_of_a_named_cluster_carry_its_name() -> None:
     assert node_names("west", 1) == ["west-n1"]
 
 
-def test_nodes_of_several_clusters_have_names_and_folders_of_their_own(around: Surroundings) -> None:
+def test_nodes_of_several_clusters_have_names_and_folders_of_their_own(around: Context) -> None:
     raft, other = build_targets([table_for("raft"), table_for("pysyncobj")], around)
     assert [member.name for member in raft.members] == ["raft-n1", "raft-n2", "raft-n3"]
     assert {one.process.directory for one in raft.members}.isdisjoint(one.process.directory for one in other.members)
 
 
 @pytest.mark.extended
-def test_a_killed_cluster_can_be_stopped(around: Surroundings) -> None:
+def test_a_killed_cluster_can_be_stopped(around: Context) -> None:
     cluster = RaftTarget(3, around)
     cluster.start()
     for member in cluster.members:

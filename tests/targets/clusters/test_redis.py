@@ -14,7 +14,7 @@ from swarmproof.running.services import start_all, stop_all
 from swarmproof.systems.redis.sentinel_target import SentinelTarget
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import RedisTarget, find_redis
-from swarmproof.targets.base import LOOPBACK, Surroundings
+from swarmproof.targets.base import LOOPBACK, Context
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.stores.store import Node
 from tests.support.components import require
@@ -31,7 +31,7 @@ def _forget_the_program() -> Iterator[None]:
 
 
 @pytest.mark.extended
-def test_sentinels_replace_a_killed_master_which_returns_as_a_replica(around: Surroundings) -> None:
+def test_sentinels_replace_a_killed_master_which_returns_as_a_replica(around: Context) -> None:
     require("redis-server")
     targets = build_targets([table_for("redis")], around)
     redis, sentinels = targets
@@ -106,7 +106,7 @@ def _ask(port: int, sentinels: str = "") -> RedisStore:
     ],
 )
 def test_a_setting_that_redis_does_not_take_is_told_in_its_words(
-    settings: dict[str, str], words: str, around: Surroundings
+    settings: dict[str, str], words: str, around: Context
 ) -> None:
     require("redis-server")
     redis = RedisTarget(1, around, settings=settings)
@@ -117,7 +117,7 @@ def test_a_setting_that_redis_does_not_take_is_told_in_its_words(
 
 
 @pytest.mark.extended
-def test_settings_reach_each_node(around: Surroundings) -> None:
+def test_settings_reach_each_node(around: Context) -> None:
     require("redis-server")
     redis = RedisTarget(1, around, settings={"save": "", "appendonly": True, "maxmemory": 12_000_000})
     redis.start()
@@ -139,7 +139,7 @@ def test_settings_reach_each_node(around: Surroundings) -> None:
     ],
 )
 def test_settings_that_are_not_the_plans_are_refused_before_anything_starts(
-    settings: dict[str, str | int], words: str, around: Surroundings
+    settings: dict[str, str | int], words: str, around: Context
 ) -> None:
     with pytest.raises(TargetNotStarted, match=words):
         RedisTarget(1, around, settings=settings)
@@ -159,7 +159,7 @@ def _program(folder: Path, text: str, name: str = "redis-server") -> None:
     ],
 )
 def test_another_program_or_an_old_version_is_one_sentence(
-    says: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    says: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     _program(tmp_path, f"echo '{says}'")
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -174,7 +174,7 @@ def test_valkey_does_where_there_is_no_redis(tmp_path: Path, monkeypatch: pytest
 
 
 def test_a_missing_program_is_told_with_the_command_that_installs_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(TargetNotStarted, match="apt-get install redis-server"):
@@ -182,7 +182,7 @@ def test_a_missing_program_is_told_with_the_command_that_installs_it(
 
 
 def test_a_missing_library_is_told_with_the_command_that_installs_it(
-    monkeypatch: pytest.MonkeyPatch, around: Surroundings
+    monkeypatch: pytest.MonkeyPatch, around: Context
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     with pytest.raises(TargetNotStarted, match=r"pip install 'swarmproof\[stores\]'"):

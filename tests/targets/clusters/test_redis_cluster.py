@@ -9,7 +9,7 @@ from swarmproof.running.building import build_targets, table_for
 from swarmproof.running.services import start_all, stop_all
 from swarmproof.systems.redis.cluster_store import SLOT, RedisClusterStore
 from swarmproof.systems.redis.cluster_target import RedisClusterTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from tests.support.components import require
 
 DEADLINE_S = 30.0
@@ -22,7 +22,7 @@ def test_all_keys_are_in_the_slot() -> None:
 
 
 @pytest.mark.stores
-def test_a_replica_takes_over_and_the_old_master_follows_it(around: Surroundings) -> None:
+def test_a_replica_takes_over_and_the_old_master_follows_it(around: Context) -> None:
     require("redis-server")
     targets = build_targets([table_for("redis-cluster")], around)
     redis, others = targets

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.systems.postgres.target import PostgresTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.process import ChildProcess, State
 from tests.support.components import require, require_postgres
@@ -201,7 +201,7 @@ def segments() -> list[str]:
 
 
 @pytest.mark.extended
-def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Surroundings) -> None:
+def test_a_postgresql_server_stands_still_with_all_of_its_processes(around: Context) -> None:
     require_postgres()
     cluster = PostgresTarget(1, around)
     cluster.start()

@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.systems.nats.connection import NatsSession
 from swarmproof.targets.stores.store import Node
-from users.store.asyncio_loop import AsyncioThread
+from swarmproof.users.store.asyncio_loop import AsyncioThread
 
 
 async def request_that_fails_when_cancelled(began, reported):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from swarmproof.systems.postgres.target import PostgresTarget
-from swarmproof.targets.base import Surroundings
+from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
 from tests.support.components import require_postgres
 from tests.support.processes import ROOT
@@ -45,7 +45,7 @@ def test_others_go_on(way: str, small: str) -> None:
 def test_others_go_on_with_psycopg(tmp_path_factory: pytest.TempPathFactory) -> None:
     require_postgres()
     with Guard() as guard:
-        target = PostgresTarget(1, Surroundings(guard, tmp_path_factory.mktemp("postgres")))
+        target = PostgresTarget(1, Context(guard, tmp_path_factory.mktemp("postgres")))
         target.start()
         try:
             held_up_ms, answered = measured("psycopg", target.address)

@@ -13,9 +13,10 @@ import gevent
 import pytest
 from gevent.pool import Pool
 
+from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.foreign.events import Event
-from swarmproof.judge.models.answers import judged_apart
-from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
+from swarmproof.judge.models.answers import assess_each_key
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
@@ -32,7 +33,7 @@ from swarmproof.workloads.sets import checker as sets
 from tests.load.in_process import in_process
 from tests.support.processes import ServerProcess
 
-CHECKS = {"set": sets.check, "counter": counter.check, "lock": lock.check, "queue": queue.check}
+CHECKS = {"set": sets.assess, "counter": counter.assess, "lock": lock.assess, "queue": queue.assess}
 USERS = 4
 # One operation in a hundred goes wrong. Who takes a lock also holds it for a while.
 TASKS_EACH = {"set": 150, "counter": 100, "lock": 150, "queue": 100}
@@ -60,7 +61,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[RunDirector
     recorder.stop()
 
 
-def loaded(run: RunDirectory, workload: str, *arguments: str) -> Check:
+def loaded(run: RunDirectory, workload: str, *arguments: str) -> Assessment:
     """What is said of a server that several users have loaded."""
     random.seed(7)
     with ExitStack() as stack:
@@ -81,9 +82,9 @@ def loaded(run: RunDirectory, workload: str, *arguments: str) -> Check:
     return judged(run, workload)
 
 
-def judged(run: RunDirectory, workload: str) -> Check:
+def judged(run: RunDirectory, workload: str) -> Assessment:
     events = [Event(*(getattr(one, name) for name in Event._fields)) for one in read_events(run)]
-    return judged_apart(events, CHECKS[workload])
+    return assess_each_key(events, CHECKS[workload])
 
 
 def do_tasks(user: Any, number: int) -> None:

@@ -63,7 +63,7 @@ def with_timeout():
 def test_leaving_a_broken_node_meets_no_recovery_limit(last, tolerate, holds):
     load = with_timeout()
     load.facts["tolerate"] = tolerate
-    assert thresholds.check(cluster(load, **last)).evidence["results"][0]["holds"] is holds
+    assert thresholds.assess(cluster(load, **last)).evidence["results"][0]["holds"] is holds
 
 
 def test_the_report_has_the_names_of_the_nodes_and_the_wait_of_the_users(tmp_path):
@@ -105,7 +105,7 @@ def test_drops_that_go_on_after_the_heal_are_recognized(drops_s, expected):
     case = Session().at(DIAL, range(25)).case()
     connections = {"opened": dict.fromkeys([1000, *drops_s], 2), "drops": [[4403, "", at_s, 2] for at_s in drops_s]}
     buyers(case).add({"started": 2, "connections": connections}, 0)
-    assert RecoveryTime.of(liveness.check(case).evidence).keeps_dropping is expected
+    assert RecoveryTime.of(liveness.assess(case).evidence).keeps_dropping is expected
 
 
 def test_a_request_that_found_no_node_by_the_end_is_not_called_unknown(tmp_path):

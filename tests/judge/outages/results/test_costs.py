@@ -4,7 +4,6 @@ import csv
 
 import pytest
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge.outages import figures
 from swarmproof.judge.outages.costs import CostRows, write_outages
 from swarmproof.judge.outages.request_timeline import Timeline
@@ -14,7 +13,7 @@ from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.ground_truth.simulator.user import TICK
-from tests.judge.build import put
+from tests.judge.build import history_of, put
 from tests.judge.outages.results.cases import (
     BRIEF,
     NEVER,

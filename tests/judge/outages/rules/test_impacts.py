@@ -4,7 +4,6 @@ import math
 
 import pytest
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge.outages.detection import State
 from swarmproof.judge.outages.impact import Outages, add_outages
 from swarmproof.judge.outages.periods import STALLED
@@ -16,6 +15,7 @@ from swarmproof.records.run.fault_traits import SPIKE
 from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.ground_truth.simulator.trace import Trace, incident, silence
 from tests.ground_truth.simulator.user import TICK
+from tests.judge.build import history_of
 
 SLOWING = {"kind": "cpu-limit"}
 

@@ -1,10 +1,10 @@
 """The bursts that are derived from the whole seconds of release 0.2.0."""
 
-from swarmproof.compat.aliases.outages import history_of
 from swarmproof.judge.outages.old_seconds import bursts_of
 from swarmproof.records.histories.operations import OK, Operation
 from swarmproof.records.measurements import latency
 from swarmproof.records.measurements.bursts import Ending
+from tests.judge.build import history_of
 from tests.judge.outages.timelines.records import (
     PAGE,
     START,

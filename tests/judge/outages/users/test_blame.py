@@ -145,7 +145,7 @@ def test_a_rate_limit_is_due_to_the_fault_only_if_it_would_have_refused_the_base
                 user.crowd.evidence.note_overload(CALL, user.now_ns)
             yield 1 / 15
 
-    assert liveness.check(Crowd(script, users=1, end_s=60).case()).verdict == verdict
+    assert liveness.assess(Crowd(script, users=1, end_s=60).case()).verdict == verdict
 
 
 @seeds

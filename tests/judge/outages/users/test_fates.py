@@ -29,8 +29,8 @@ seeds = pytest.mark.parametrize("seed", range(2))
 
 def judged(crowd, limit="< 6s"):
     case = crowd.case(recovery=limit)
-    check = liveness.check(case)
-    return check.verdict, thresholds.check(case).verdict, *RecoveryTime.of(check.evidence).users
+    check = liveness.assess(case)
+    return check.verdict, thresholds.assess(case).verdict, *RecoveryTime.of(check.evidence).users
 
 
 def shopper(harm="", *, think_s=1.0, flaky=0.0, since_s=10, until_s=999):
@@ -209,7 +209,7 @@ def test_users_must_also_be_served_after_an_outage_without_a_fault(harm):
     crowd.faults = []
     case = crowd.case(recovery="< 4s")
     is_found = UNSERVED_USERS in {found.kind for found in liveness.assess(case).observations}
-    assert (is_found, thresholds.check(case).verdict == VALID) == (bool(harm), not harm)
+    assert (is_found, thresholds.assess(case).verdict == VALID) == (bool(harm), not harm)
 
 
 def test_a_rare_push_beside_calls_does_not_prolong_the_recovery():
@@ -276,8 +276,8 @@ def test_listeners_with_a_login_recover_and_end_the_load():
         yield from listener()(user)
 
     case = Crowd(script, users=6, end_s=30).case(recovery="< 3s")
-    assert (thresholds.check(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
-    assert faults_check.check(case).evidence["faults"][0]["succeeded_before"]
+    assert (thresholds.assess(case).verdict, awaited(case.outages.requests, case.faults)) == (VALID, None)
+    assert faults_check.assess(case).evidence["faults"][0]["succeeded_before"]
 
 
 def ticks_and_alerts(*, ticks_from_s=0, alerts_until_s=999, end_s=75, victims=4, drops=True, has_snapshot=False):
@@ -317,7 +317,7 @@ def silences(case):
 def test_pushes_that_cease_for_some_without_a_fault_are_noted(deaf_until_s, faults, is_noted):
     case = Crowd(listener(deaf_until_s=deaf_until_s), users=6, faults=faults).case(recovery="< 6s")
     assert [(found.subject, found.text[:6]) for found in silences(case)] == [(TICK, "2 of 6")] * is_noted
-    assert thresholds.check(case).verdict == (MISSED if faults else VALID)
+    assert thresholds.assess(case).verdict == (MISSED if faults else VALID)
 
 
 @seeds
@@ -340,14 +340,14 @@ def test_no_run_is_so_short_that_a_lost_rare_push_meets_a_limit(victims, way, en
     case = ticks_and_alerts(alerts_until_s=30, end_s=end_s, victims=victims, **way).case(recovery="< 15s")
     (impact,) = case.impacts
     assert sum(found.users for found in (*impact.waiting, *impact.unserved)) == victims
-    assert (thresholds.check(case).verdict == VALID) == (not victims)
+    assert (thresholds.assess(case).verdict == VALID) == (not victims)
     if "drops" not in way:
         assert (impact.users.served_again, impact.users.waiting + impact.users.unserved) == (8 - victims, victims)
 
 
 def test_a_push_that_is_not_due_yet_is_only_noted_without_a_limit():
     case = ticks_and_alerts(end_s=38).case(recovery="< 15s")
-    assert (liveness.check(case).verdict, thresholds.check(case).verdict) == (VALID, UNKNOWN)
+    assert (liveness.assess(case).verdict, thresholds.assess(case).verdict) == (VALID, UNKNOWN)
     assert [found.subject for found in silences(case)] == [ALERT]
 
 
@@ -462,7 +462,7 @@ def test_the_limit_that_is_said_to_fail_the_run_does(failures):
 
     (note,) = failed_requests(Crowd(script, faults=()).case())
     limit = note.next_step.partition("'fail_ratio ")[2].partition("'")[0]
-    assert thresholds.check(Crowd(script, faults=()).case(fail_ratio=limit)).verdict == MISSED
+    assert thresholds.assess(Crowd(script, faults=()).case(fail_ratio=limit)).verdict == MISSED
 
 
 def test_requests_that_were_cut_off_are_not_blamed_on_the_error_of_others():

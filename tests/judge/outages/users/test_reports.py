@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.public_check import as_check
 from swarmproof.judge.verdict import Verdict
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.metrics import COMPLETE, TIME
@@ -26,7 +27,7 @@ def contents_of(crowd):
     case = crowd.case()
     contents = Contents(RunDirectory(Path("missing")), crowd.facts, latency=case.latency)
     contents.faults += [replace(fault, effect_ns=fault.requested_ns) for fault in case.faults]
-    contents.use_verdict(Verdict([liveness.check(case)]))
+    contents.use_verdict(Verdict([as_check(liveness.assess(case))]))
     return contents
 
 

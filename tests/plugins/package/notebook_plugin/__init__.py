@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from swarmproof.records.workloads import WorkloadSpec
-from swarmproof.stores.systems import DATA, Scheme, System
+from swarmproof.targets.stores.systems import DATA, Scheme, System
 
 SYSTEM = System(
     "notebook_plugin.system:Notebook",

@@ -1,7 +1,7 @@
 from dataclasses import replace
 
 from swarmproof.judge.checker import Checker
-from swarmproof.judge.loss_counts import FinalReads, Losses, last_acknowledged
+from swarmproof.judge.data.loss_counts import FinalReads, Losses, last_acknowledged
 
 
 class NotesChecker(Checker):
