@@ -275,7 +275,7 @@ class _Writer:
     def _limits(self) -> str:
         load, text = self._contents.info.load, self._limit_results()
         limits = stored_limits(self._contents.info.all_thresholds) if load.profile.class_groups else ()
-        if any(isinstance(limit, Limit) and limit.metric == "rate" for limit in limits):
+        if any(isinstance(limit, Limit) and limit.statistic.is_rate for limit in limits):
             text += "; unlike the table, limits on rate leave out planned silences"
         if not (load.aborted and load.end_ns):
             return text

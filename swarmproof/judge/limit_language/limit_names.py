@@ -6,6 +6,7 @@ from typing import Final
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
+from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo, Values
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC
@@ -155,7 +156,7 @@ def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float]
     return f"{count} of its blocks had neither completed nor failed after up to {hung.maximum:.1f} s"
 
 
-def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str) -> Message | None:
+def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, statistic: Statistic) -> Message | None:
     """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; None if it can."""
     requests = _matching(request_names(store), wanted)
     if requests and info.kind not in BUILT_IN:
@@ -169,8 +170,9 @@ def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, figure: str
         )
     if info.is_mixed:
         return Message(f"{info.name} was recorded with different units or kinds")
-    if figure == "sum" and info.kind != METRIC:
-        return Message("only a Metric has a sum", f"limit the mean or the count of {info.name}")
-    if figure == "unknown_ratio" or (figure == "fail_ratio" and info.kind != GROUP):
-        return Message(f"{info.name} has no {figure}", "limit that of its requests")
+    if statistic.needs_metric and info.kind != METRIC:
+        return Message(f"only a Metric has a {statistic.name}", f"limit the mean or the count of {info.name}")
+    has_such_outcomes = statistic.counts_failures and info.kind == GROUP
+    if statistic.is_ratio and not has_such_outcomes:
+        return Message(f"{info.name} has no {statistic.name}", "limit that of its requests")
     return None

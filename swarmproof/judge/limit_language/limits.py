@@ -23,7 +23,17 @@ from typing import Final, NamedTuple
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.limit_language.limit_names import find_metric, name_note
-from swarmproof.judge.limit_language.statistics import Statistic, statistic_named
+from swarmproof.judge.limit_language.statistics import (
+    ANY_PERCENTILE,
+    MAX,
+    MIN,
+    STATISTICS,
+    Better,
+    Statistic,
+    Unit,
+    find_statistic,
+    statistic_named,
+)
 from swarmproof.judge.wording import lasting_s
 from swarmproof.records.durations import UNITS_S, parse_duration_s
 from swarmproof.records.measurements.latency import LatencyStore
@@ -39,23 +49,12 @@ PHASES: Final = (BEFORE, DURING, AFTER)
 #: Histograms are kept by the second; a window of an hour is the run.
 MAX_WINDOW_S: Final = 3600
 
-_PERCENTILE: Final = re.compile(r"p[1-9]?[0-9](?:\.[0-9]{1,10})?")
-_WITHOUT_POINT: Final = {"p999": 99.9, "p9999": 99.99}
-_EXTREMES: Final = {"p0": "min", "p100": "max"}
-ANY_PERCENTILE: Final = "percentiles such as p75 or p99.95"
-RECOVERY: Final = "recovery"
-MEMORY: Final = "memory"
-RATIOS: Final = ("fail_ratio", "unknown_ratio")
-#: These grow with the length of the load.
-TOTALS: Final = ("count", "sum")
-#: The figures other than percentiles.
-METRICS: Final = ("mean", "max", "min", "rate", *TOTALS, *RATIOS, RECOVERY, MEMORY)
-NOT_TIMES: Final = ("rate", "count", *RATIOS)
+_EXTREMES: Final = {"p0": MIN.name, "p100": MAX.name}
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
 SUBJECT: Final = (
     r"\s*(?P<metric>[a-z_]+[0-9.]*)\s*"
-    rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:p[0-9.]+|{'|'.join(METRICS)})\s*\{{).)*)\}})?"
+    rf"(?:\{{(?P<operation>(?s:(?!\}}[^{{}}]*[\s,;](?:p[0-9.]+|{'|'.join(STATISTICS)})\s*\{{).)*)\}})?"
 )
 _LEFT = re.compile(
     rf"{SUBJECT}(?:\s+(?:(?P<phase>before|during|after)|(?P<without>without))\s+faults)?"
@@ -75,11 +74,6 @@ _SIZE = re.compile(rf"(?P<number>[0-9]{{1,15}}(?:\.[0-9]+)?)\s*(?P<unit>{'|'.joi
 
 class ThresholdError(ValueError):
     """A limit that cannot be read; one sentence."""
-
-
-def percent_of(metric: str) -> float | None:
-    """Return 99.95 for "p99.95"; None unless the figure is a percentile above 0 and below 100."""
-    return (float(metric[1:]) or None) if _PERCENTILE.fullmatch(metric) else _WITHOUT_POINT.get(metric)
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +100,7 @@ class Limit:
 
     @property
     def needs_a_fault(self) -> bool:
-        return self.metric == RECOVERY or self.phase is not None
+        return self.statistic.is_of_outages or self.phase is not None
 
     @property
     def is_upper(self) -> bool:
@@ -114,16 +108,16 @@ class Limit:
 
     @property
     def percent(self) -> float | None:
-        return percent_of(self.metric)
+        return self.statistic.percent
 
     @property
     def is_of_distribution(self) -> bool:
-        return self.percent is not None or self.metric in ("mean", "max", "min")
+        return self.statistic.is_of_distribution
 
     @property
     def bounds_waits(self) -> bool:
         """Whether one more long wait could bring it nearer to being missed."""
-        return self.is_upper and self.is_of_distribution and self.metric != "min"
+        return self.is_upper and self.is_of_distribution and not self.statistic.is_least
 
     @property
     def accepts_times(self) -> bool:
@@ -133,7 +127,7 @@ class Limit:
     @property
     def awaits_total(self) -> bool:
         """Whether it demands a total that only the whole run can reach."""
-        return self.metric in TOTALS and not self.is_upper and self.window_s is None
+        return self.statistic.is_total and not self.is_upper and self.window_s is None
 
     def holds(self, measured: float) -> bool:
         return {
@@ -149,7 +143,7 @@ class Limit:
 
     def show(self, measured: float, store: LatencyStore | None = None, *, remark: str = "") -> str:
         """Describe the measured value, with its `remark`, beside the limit. `store` shows what its name refers to."""
-        is_time = self.metric not in NOT_TIMES and not (store and find_metric(store, self.operation))
+        is_time = self.statistic.can_be_time and not (store and find_metric(store, self.operation))
         seconds = " (in seconds)" if self.unit is None and is_time else ""
         note = name_note(store, self.operation) if store else ""
         return f"{self.left} is {self.in_unit(measured)}{remark}, the limit is {self.right}{seconds}{note}"
@@ -159,7 +153,8 @@ class Limit:
 
         It is not for a script's metric, whose good direction is unknown.
         """
-        if self.metric in (*TOTALS, "min") or self.is_upper != (self.metric == "rate"):
+        forbidden = Better.HIGHER if self.is_upper else Better.LOWER
+        if self.statistic.better is not forbidden:
             return ""
         bound, sign = ("a lower", ">") if self.is_upper else ("an upper", "<")
         return (
@@ -172,8 +167,8 @@ class Limit:
 
         There are more digits if they are needed to show on which side of the limit the value is.
         """
-        if self.unit in UNITS_S and self.metric not in NOT_TIMES and 1e-6 <= measured < math.inf:
-            time = f"{measured:.2f} s" if self.metric == RECOVERY else lasting_s(measured)
+        if self.unit in UNITS_S and self.statistic.can_be_time and 1e-6 <= measured < math.inf:
+            time = f"{measured:.2f} s" if self.statistic.is_of_outages else lasting_s(measured)
             digits, unit = time.split()
             rounded = round(float(digits) * UNITS_S[unit], 9)
             if rounded != round(self.value, 9) and self.holds(rounded) == self.holds(measured):
@@ -216,25 +211,25 @@ def read_limit(left: str, right: str) -> Limit:
 
 def misfit(limit: Limit) -> str:
     """Return why the limit's unit or size does not fit its figure, with a remedy; "" if it fits."""
-    number = limit.value / _UNITS[limit.unit]
-    if limit.metric in RATIOS:
+    number, statistic = limit.value / _UNITS[limit.unit], limit.statistic
+    if statistic.is_ratio:
         if limit.unit not in (None, "%"):
             return f"{limit.metric} is a share of the requests; write it as 1% or 0.01"
         if limit.value > 1:
             meant = f"; for {number:g} per cent write {number:g}%" if limit.unit is None and number <= 100 else ""
             return f"a ratio is at most 1, or 100%{meant}"
-    elif limit.metric == "rate":
+    elif statistic.is_rate:
         if limit.unit not in (None, "/s"):
             share = "'fail_ratio < 5%' limits a share, as does the mean of a Metric of booleans"
             other = share if limit.unit == "%" else "'p99 < 100ms' limits a time"
-            return f"rate is in requests per second; write it as {number:g}/s ({other})"
-    elif limit.metric == "count" and limit.unit is not None:
-        return f"count has no unit; write it as {number:g}"
-    elif limit.metric == "sum" and not limit.operation:
-        return "sum needs the name of a Metric, such as 'sum{tokens} > 1000'"
+            return f"{limit.metric} is in requests per second; write it as {number:g}/s ({other})"
+    elif statistic.counts_samples and limit.unit is not None:
+        return f"{limit.metric} has no unit; write it as {number:g}"
+    elif statistic.needs_metric and not limit.operation:
+        return f"{limit.metric} needs the name of a Metric, such as '{limit.metric}{{tokens}} > 1000'"
     elif limit.awaits_total and limit.aborts:
         return f"a {limit.metric} begins at 0, so a lower limit can only abort with a window, such as 'over 10s'"
-    elif limit.metric == "mean" and limit.operation and limit.unit == "%":
+    elif statistic.is_average and limit.operation and limit.unit == "%":
         return ""  # only the run shows whether the name is that of a share
     elif limit.unit in ("%", "/s"):
         if limit.operation:
@@ -260,41 +255,47 @@ def parse(left: str, right: str) -> Limit:
     left, metric, phase, aborts = left.strip(), subject["metric"], subject["phase"], bool(bound["abort"])
     operation = subject["operation"] and subject["operation"].strip()
     metric = _EXTREMES.get(metric, metric)
-    if metric not in METRICS and not percent_of(metric):
-        raise ThresholdError(f"there is no metric {metric}; there are {ANY_PERCENTILE}, {', '.join(METRICS)}")
-    if metric == MEMORY and not operation:
-        raise ThresholdError("memory needs the name of a service, such as 'memory{app} < 50MB'")
-    if metric == RECOVERY and operation:
-        raise ThresholdError("recovery applies to the whole run: it has no operation")
-    if metric in (MEMORY, RECOVERY) and (phase or subject["window"] or aborts):
+    if (statistic := find_statistic(metric)) is None:
+        raise ThresholdError(f"there is no metric {metric}; there are {ANY_PERCENTILE}, {', '.join(STATISTICS)}")
+    if statistic.is_of_service and not operation:
+        raise ThresholdError(f"{metric} needs the name of a service, such as '{metric}{{app}} < 50MB'")
+    if statistic.is_of_outages and operation:
+        raise ThresholdError(f"{metric} applies to the whole run: it has no operation")
+    if not statistic.is_of_samples and (phase or subject["window"] or aborts):
         raise ThresholdError(f"{metric} applies to the whole run: it has no phase or window, and cannot abort")
+    if statistic.is_unordered and phase == DURING:
+        raise ThresholdError(
+            f"{left}: {metric} needs to know exactly which requests met a fault, and the records do not; "
+            "limit a percentile during faults"
+        )
     if aborts and phase:
         raise ThresholdError(f"{left}: a phase is evaluated after the run, so it cannot abort the run")
     is_without_faults = bool(subject["without"])
-    if is_without_faults and (operation or aborts or metric not in RATIOS):
+    if is_without_faults and (operation or aborts or not statistic.is_ratio):
         raise ThresholdError(
             f"{left}: `without faults` is for a ratio without a name, and cannot abort; "
             "write it like 'fail_ratio without faults <= 0%'"
         )
-    value, unit = _amount(bound["amount"], left, metric)
-    if value < 0 and (metric in NOT_TIMES or not operation):
+    value, unit = _amount(bound["amount"], left, statistic)
+    if value < 0 and not (statistic.can_be_time and operation):
         raise ThresholdError(f'cannot read the limit "{right}" of {left}: only that of a metric can be negative')
     window_s = _window_s(subject["window"], left) if subject["window"] else None
     sign = bound["sign"]
     return Limit(left, right.strip(), metric, operation, phase, window_s, sign, value, unit, aborts, is_without_faults)
 
 
-def _amount(text: str, left: str, metric: str) -> tuple[float, str | None]:
+def _amount(text: str, left: str, statistic: Statistic) -> tuple[float, str | None]:
     """The value of a limit, and the unit in which measurements are shown beside it."""
-    if plain := (_SIZE if metric == MEMORY else _AMOUNT).fullmatch(text):
+    is_size = statistic.unit is Unit.BYTES
+    if plain := (_SIZE if is_size else _AMOUNT).fullmatch(text):
         try:
             return float(plain["number"]) * _UNITS[plain["unit"]], plain["unit"]
         except ValueError as error:
             raise ThresholdError(f'"{plain["number"]}" in the limit of {left} is not a number') from error
-    if metric == MEMORY:
+    if is_size:
         units = ", ".join(_UNITS_BYTES)
         raise ThresholdError(f'cannot read the limit "{text}" of {left}: write a size such as "< 50MB", in {units}')
-    if is_time := metric not in NOT_TIMES:
+    if is_time := statistic.can_be_time:
         with suppress(ValueError):
             return parse_duration_s(text), next(filter(text.endswith, UNITS_S), None)
     example = '"< 50ms" or "< 1m30s"' if is_time else '"< 1%" or "> 100/s"'

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.judge.limit_language import limit_names as names
-from swarmproof.judge.limit_language.limits import MEMORY, RATIOS, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.sender_pages import Source
@@ -77,7 +77,7 @@ class Selection:
                 f"repeat the run with a threshold on {limit.metric}{{{self.selector}}}, which times each run",
             )
         is_attributed = all(map(self.store.evidence.load.is_attributed, self.classes))
-        if (limit.metric in RATIOS and not is_attributed) or (self.empty_runs and not self.store.outcomes()[0]):
+        if (limit.statistic.is_ratio and not is_attributed) or (self.empty_runs and not self.store.outcomes()[0]):
             return Message(
                 "no run of the task both reported a request and succeeded"
                 if is_attributed
@@ -119,7 +119,7 @@ def store_for(store: LatencyStore, wanted: str | None) -> LatencyStore:
 
 
 def is_each(store: LatencyStore, limit: Limit) -> bool:
-    return limit.metric != MEMORY and selector_of(store, limit.operation) == Selector(Kind.EACH)
+    return not limit.statistic.is_of_service and selector_of(store, limit.operation) == Selector(Kind.EACH)
 
 
 def is_of_task(store: LatencyStore, limit: Limit) -> bool:
@@ -139,7 +139,7 @@ def expanded(store: LatencyStore, limit: Limit) -> list[Limit]:
     found, evidence = each_name(store), store.evidence
     if limit.is_of_distribution:  # their times are not those of replies
         found = [name for name in found if name not in evidence.intervals and not _is_only_sent(store, name)]
-    elif limit.metric in RATIOS:
+    elif limit.statistic.is_ratio:
         found = sorted({*found, *store.rows_in(Role.PUSH)})
     return [limit_on(store, limit, name) for name in found]
 

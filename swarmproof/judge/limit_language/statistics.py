@@ -78,7 +78,7 @@ class Statistic:
     outcome: int | None = None
     better: Better = Better.EITHER
     #: The samples that each stretch of a run needs. `compare` refuses a statistic without this.
-    least_samples: float | None = None
+    least_samples: float = math.inf
     #: Only for a percentile.
     percent: float | None = None
     #: The percentile that stands in for it where the samples beyond a limit are counted. To give one is to declare that
@@ -150,6 +150,10 @@ class Statistic:
     def can_be_time(self) -> bool:
         """Whether it is a time, unless it is that of a metric with another unit."""
         return self.unit in (Unit.OF_SAMPLES, Unit.SECONDS)
+
+    @property
+    def is_comparable(self) -> bool:
+        return self.least_samples < math.inf
 
     @property
     def is_ordered(self) -> bool:

@@ -9,7 +9,7 @@ from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_sa
 from swarmproof.judge.checks.performance.measuring import Samples, measure
 from swarmproof.judge.checks.performance.stalled_limits import is_excused
 from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
-from swarmproof.judge.limit_language.limits import TOTALS, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import expanded, selection_of, store_for
 from swarmproof.load.startup.thresholds import valid_limits
 from swarmproof.records.loads.planned_work import PlannedWork
@@ -55,7 +55,7 @@ class Watch:
             window_s = limit.window_s or LEAST_S
             if end_s - first_s < window_s or now_ns < self._skipped_until_ns.get(limit, 0):
                 continue
-            needs_load = limit.metric in ("rate", *TOTALS) and not limit.is_upper
+            needs_load = limit.statistic.is_amount and not limit.is_upper
             if needs_load and is_only_of_listeners(store, limit.operation):
                 continue  # `test_stop` may still send more
             span = self._working_span(store, limit, first_s, end_s) if needs_load else None
@@ -64,7 +64,7 @@ class Watch:
             if needs_load and not self._is_missed_at_level(store, limit, first_s, end_s):
                 continue
             start_s = first_s if limit.window_s is None else end_s - window_s
-            named = store if limit.metric == "rate" else store_for(store, limit.operation)
+            named = store if limit.statistic.is_rate else store_for(store, limit.operation)
             if named.viewed is not store and (start_s == first_s or limit not in self._checked):
                 start_s = min(start_s, *named.seconds())  # `test_start` came before the load
             self._checked.add(limit)

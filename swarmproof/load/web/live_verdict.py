@@ -16,7 +16,7 @@ from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.checks.reply_gaps import describe_replies
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
-from swarmproof.judge.limit_language.limits import MEMORY, RECOVERY, Limit, ThresholdError, stored_limits
+from swarmproof.judge.limit_language.limits import Limit, ThresholdError, stored_limits
 from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
 from swarmproof.load.web.live_run import Live
@@ -171,7 +171,8 @@ def _thresholds(live: Live) -> Iterator[tuple[str, str, str]]:
 
 def _worst_reading(live: Live, limit: Limit) -> _Reading | None:
     """Return the limit's figure so far, for the newest window; None if it is known only at the end, or undecided."""
-    if limit.metric in (RECOVERY, MEMORY) or limit.awaits_total or is_only_of_listeners(live.store, limit.operation):
+    is_known_at_the_end = not limit.statistic.is_of_samples or limit.awaits_total
+    if is_known_at_the_end or is_only_of_listeners(live.store, limit.operation):
         return None
     store = live.store.measured()
     seconds = store.seconds() or range(*store.metrics.extent or (0, 0))

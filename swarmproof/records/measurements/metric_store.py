@@ -56,18 +56,9 @@ class Values:
         """Return the longer times. The outcomes of the incomplete ones are not known."""
         return Values(self.complete.above(limit), self.incomplete.above(limit), 0, 0)
 
-    def figure(self, which: str | float, *, is_upper_limit: bool = False) -> float | None:
-        """Return "mean", "min", "max" or a percentile of the complete values; None if there are none.
-
-        For an upper limit, the incomplete blocks that took longer than this figure count too. So a timeout or a hang
-        raises it, and a quick failure does not lower it.
-        """
-        if not self.complete.count:
-            return None
-        found = self.complete.figure(which)
-        if is_upper_limit and (slower := self.incomplete.above(found)).count:
-            return Distribution.merged([self.complete.pack(), slower.pack()]).figure(which)
-        return found
+    def figure(self, which: str | float) -> float | None:
+        """Return "mean", "min", "max" or a percentile of the complete values; None if there are none."""
+        return self.complete.figure(which) if self.complete.count else None
 
 
 @dataclass(slots=True)

@@ -5,10 +5,10 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING
+from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.report.changes.detection import NOTICEABLE_US, Change, Measure
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.changes.table import ChangeTable, Figures, Row
-from swarmproof.report.comparison.variation import least_samples
 from swarmproof.report.numbers import count, duration, rate
 
 TAGS: Final = {Kind.TASK: "task", Kind.PUSH: "push", Kind.INTERVALS: "push interval"}

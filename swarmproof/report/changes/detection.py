@@ -5,12 +5,13 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
+from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.judge.outages.baseline import MIN_G, MIN_SHARE, Counts, chance_of
 from swarmproof.judge.outages.figures import DELAYED_US
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.report.changes.samples import Sample
-from swarmproof.report.comparison.variation import SURE_Z, least_samples
+from swarmproof.report.comparison.variation import SURE_Z
 
 #: Times and rates that differ by a smaller factor are alike.
 FACTOR: Final = 1.5

@@ -4,11 +4,16 @@ import re
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
-from swarmproof.judge.limit_language.limits import ANY_PERCENTILE, RECOVERY, SUBJECT, percent_of
+from swarmproof.judge.limit_language.limits import SUBJECT
+from swarmproof.judge.limit_language.statistics import (
+    ANY_PERCENTILE,
+    STATISTICS,
+    Statistic,
+    find_statistic,
+    statistic_named,
+)
 
 _FORM: Final = re.compile(rf"{SUBJECT}\s*(?P<sign>[<>])\s*(?P<number>[+-]\s*[0-9]+(?:\.[0-9]+)?)\s*%\s*")
-SHARES: Final = ("fail_ratio", "unknown_ratio")
-METRICS: Final = ("mean", "rate", *SHARES, RECOVERY)
 EXAMPLE: Final = "'p99{GET /} > +10%'"
 
 FAILED: Final = "FAILED"
@@ -30,8 +35,15 @@ class Change:
     above: bool
     by: float
 
+    @property
+    def statistic(self) -> Statistic:
+        """The row that `metric` names."""
+        return statistic_named(self.metric)
+
     def limit(self, base: float) -> float:
-        return base + self.by if self.metric in SHARES else base * (1 + (self.by if base >= 0 else -self.by))
+        if self.statistic.is_ratio:
+            return base + self.by
+        return base * (1 + (self.by if base >= 0 else -self.by))
 
     def exceeded(self, base: float, measured: float) -> bool:
         return measured > self.limit(base) if self.above else measured < self.limit(base)
@@ -76,16 +88,17 @@ def read_change(text: str) -> Change:
     if match is None:
         raise GateError(f"cannot read {text!r}: expected a metric, > or <, and a signed change, such as {EXAMPLE}")
     metric, by = match["metric"], float(match["number"].replace(" ", "")) / 100
-    if metric not in METRICS and not percent_of(metric):
-        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {ANY_PERCENTILE}, {', '.join(METRICS)}")
+    if (statistic := find_statistic(metric)) is None or not statistic.is_comparable:
+        choices = ", ".join(row.name for row in STATISTICS.values() if row.is_comparable)
+        raise GateError(f"unknown metric {metric!r} in {text!r}; choose from {ANY_PERCENTILE}, {choices}")
     above = match["sign"] == ">"
     if above != (by >= 0) and by:
         raise GateError(f"{text!r} would fail runs that did not change; write > with + and < with -")
-    if metric in SHARES and abs(by) >= 1:
+    if statistic.is_ratio and abs(by) >= 1:
         raise GateError(f"{text!r} can never fail: a ratio changes by percentage points, so write one such as +0.5%")
     if by <= -1:
         raise GateError(f"{text!r} can never fail: no figure falls by more than 100%")
     operation = match["operation"]
-    if metric == RECOVERY and operation is not None:
-        raise GateError(f"{text!r}: recovery applies to the whole run and takes no operation")
+    if statistic.is_of_outages and operation is not None:
+        raise GateError(f"{text!r}: {metric} applies to the whole run and takes no operation")
     return Change(text.strip(), metric, operation.strip() if operation is not None else None, above, by)

@@ -6,16 +6,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from swarmproof.judge.checks.performance.measuring import metric_figure
-from swarmproof.judge.limit_language.limits import percent_of
+from swarmproof.judge.limit_language.statistics import Statistic, statistic_named
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metric_store import MetricInfo
-from swarmproof.report.comparison.variation import (
-    LEAST_STRETCH_S,
-    LEAST_STRETCHES,
-    MOST_STRETCHES,
-    least_samples,
-    ranked,
-)
+from swarmproof.report.comparison.variation import LEAST_STRETCH_S, LEAST_STRETCHES, MOST_STRETCHES, ranked
 from swarmproof.report.numbers import count
 from swarmproof.report.topics.metrics import label, selected, shown
 
@@ -63,12 +57,12 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
             continue
         ours, theirs = info.values(), other.values()
         figures = []
-        for name in _OF_TIMES if info.is_time else _OF_NUMBERS:
+        for statistic in map(statistic_named, _OF_TIMES if info.is_time else _OF_NUMBERS):
             # As for an upper limit: a group whose slow blocks now fail has not become faster.
-            first, second = (values.figure(percent_of(name) or name, is_upper_limit=True) for values in (ours, theirs))
+            first, second = (metric_figure(values, statistic, 0, is_upper_limit=True) for values in (ours, theirs))
             ratio = round(second / first, 4) if first is not None and second is not None and first > 0 else None
-            says = ranked(*(metric_stretches(store, info.name, name, is_upper_limit=True) for store in (a, b)))
-            figures.append(Figure(name, first, second, ratio, says))
+            says = ranked(*(metric_stretches(store, info.name, statistic, is_upper_limit=True) for store in (a, b)))
+            figures.append(Figure(statistic.name, first, second, ratio, says))
         counts, failed = [ours.complete.count, theirs.complete.count], [ours.failed, theirs.failed]
         pairs.append(MetricPair(info.name, label(info), info.is_time, info.name in brief, counts, failed, figures))
     for side, store, opposite in (("A", a, b), ("B", b, a)):
@@ -77,17 +71,18 @@ def compared_metrics(a: LatencyStore, b: LatencyStore) -> tuple[list[MetricPair]
     return pairs, notes
 
 
-def metric_stretches(store: LatencyStore, name: str, figure: str, *, is_upper_limit: bool = False) -> list[float]:
+def metric_stretches(
+    store: LatencyStore, name: str, statistic: Statistic, *, is_upper_limit: bool = False
+) -> list[float]:
     """Return the figure in as many equal stretches of the load as hold enough values; [] if too few do."""
     first, last = store.span().whole_seconds()
-    least = 0 if figure == "rate" else least_samples(percent_of(figure))
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
         found = []
         for start, end in itertools.pairwise(first + (last - first) * place // number for place in range(number + 1)):
             values = store.metrics.values(name, [(start, end)])
-            if values.complete.count + (values.failed if figure == "fail_ratio" else 0) < least:
+            if values.complete.count + (values.failed if statistic.counts_failures else 0) < statistic.least_samples:
                 break
-            found.append(metric_figure(values, figure, end - start, is_upper_limit=is_upper_limit) or 0.0)
+            found.append(metric_figure(values, statistic, end - start, is_upper_limit=is_upper_limit) or 0.0)
         else:
             return found
     return []

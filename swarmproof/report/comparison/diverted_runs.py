@@ -5,14 +5,14 @@ import math
 from swarmproof.judge.checks.performance.diverted_limits import Diverted
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limit_names import find_metric
-from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.report.comparison.change import FAILED, KEPT, Change, NameOutcome, Outcome
 from swarmproof.report.contents import Contents
 
 
 def why_redirects_matter(change: Change, found: Outcome | NameOutcome, base: Contents, run: Contents) -> str:
     """Return why a limit that has passed or failed is unknown after all, or ""."""
-    if change.metric == RECOVERY or found.outcome not in (FAILED, KEPT) or found.base is None or found.run is None:
+    if change.statistic.is_of_outages or found.outcome not in (FAILED, KEPT) or found.base is None or found.run is None:
         return ""
     figures, has_passed = (found.base, found.run), found.outcome == KEPT
     bounds, reasons, is_unreached = [], [], False
@@ -34,8 +34,10 @@ def _diverted(change: Change, contents: Contents, figure: float) -> Diverted | N
     if not (store.evidence.diverted_samples.seconds or store.evidence.redirects.seconds):
         return None
     info, span = find_metric(store, change.operation), store.span()
-    is_time = change.metric not in NOT_TIMES and (not info or info.is_time)
-    unit = "/s" if change.metric == "rate" else "s" if is_time else None
+    is_time = change.statistic.can_be_time and (not info or info.is_time)
+    unit = "s" if is_time else None
+    if change.statistic.is_rate:
+        unit = "/s"
     limit = Limit(change.text, "", change.metric, change.operation, None, None, "<", figure, unit, aborts=False)
     stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
     samples = Samples.of(store, limit, [(int(span.begin_s), stop)], span)

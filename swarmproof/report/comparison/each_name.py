@@ -12,9 +12,9 @@ from dataclasses import replace
 from statistics import NormalDist, median
 from typing import Final
 
-from swarmproof.judge.limit_language.limits import NOT_TIMES, percent_of
+from swarmproof.judge.limit_language.statistics import FAIL_RATIO, Statistic
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.report.comparison.change import FAILED, KEPT, SHARES, UNKNOWN, Change, NameOutcome, Outcome
+from swarmproof.report.comparison.change import FAILED, KEPT, UNKNOWN, Change, NameOutcome, Outcome
 from swarmproof.report.comparison.figures import beside_baseline, counted_outcomes, shown_figure, whole_figure
 from swarmproof.report.comparison.significance import Scores, excess_z, score_z, share_scores
 from swarmproof.report.comparison.variation import LEAST_STRETCHES, SURE_Z
@@ -30,6 +30,8 @@ _FALSE_ALARMS: Final = 0.01
 MOST_UNCOMPARED: Final = 0.1
 #: A figure that is so many times worse is never passed as noise.
 _GROSS_FACTOR: Final = 2
+#: So many requests have one beyond their median.
+_LEAST_IN_A_STRETCH: Final = 2
 #: The names of one kind that a line shows. JSON has all.
 _MOST_LISTED: Final = 5
 #: The interquartile range of a normal distribution, and the standard error of its median, in standard deviations.
@@ -44,9 +46,7 @@ class EachName:
         self._change, self._stores = change, (base, run)
         self._sizes = {name: sizes for name in names if any(sizes := [self._size(one, name) for one in (base, run)])}
         self._failing_z = NormalDist().inv_cdf(1 - _FALSE_ALARMS / max(1, len(self._sizes)))
-        percent = percent_of(change.metric) or 50
-        #: Enough to have a request beyond the percentile in each of the fewest stretches: 10 for p50, 100 for p95.
-        self._needed = math.ceil(round(LEAST_STRETCHES * 100 / min(percent, 100 - percent), 6))
+        self._needed = _needed_requests(change.statistic)
 
     def worse(self) -> list[NameOutcome]:
         """Return the names that are clearly beyond the limit."""
@@ -71,14 +71,14 @@ class EachName:
         return Outcome(self._change.text, outcome, text, base, run, names)
 
     def _size(self, store: LatencyStore, name: str) -> int:
-        metric = self._change.metric
-        if metric in NOT_TIMES:
-            return sum(counted_outcomes(metric, store, name)[:3])
+        statistic = self._change.statistic
+        if not statistic.is_of_distribution:
+            return sum(counted_outcomes(statistic, store, name)[:3])
         return store.timed(name).total
 
     def _judge(self, name: str) -> NameOutcome:
         change, (before, after) = self._change, self._sizes[name]
-        base, run = (whole_figure(change.metric, store, name) for store in self._stores)
+        base, run = (whole_figure(change.statistic, store, name) for store in self._stores)
         counts = f"{count(before)} and {some(after, 'request')}"
 
         def result(outcome: str, text: str) -> NameOutcome:
@@ -106,13 +106,13 @@ class EachName:
     def _is_gross(self, name: str, base: float, run: float) -> bool:
         """Whether an excess is too great to pass, although the rank test cannot confirm it."""
         change, sizes = self._change, self._sizes[name]
-        if change.metric in SHARES:
+        if change.statistic.is_ratio:
             return abs(run - base) >= 1 / _GROSS_FACTOR
         if max(base, run) < _GROSS_FACTOR * min(base, run):
             return False
         if min(sizes) >= self._needed:
             return True
-        if change.metric == "rate" or not (base and run):
+        if change.statistic.is_rate or not (base and run):
             return False
         # A few requests differ that much by chance, if those of the frequent names scatter widely.
         error = _MEDIAN_ERROR * self._scatter() * math.sqrt(sum(1 / size for size in sizes))
@@ -142,9 +142,19 @@ class EachName:
         return ""
 
 
+def _needed_requests(statistic: Statistic) -> int:
+    """Enough to have a request beyond a percentile in each of the fewest stretches: 10 for p50, 100 for p95.
+
+    No other statistic needs fewer than the median.
+    """
+    if percent := statistic.percent:
+        return math.ceil(round(LEAST_STRETCHES * 100 / min(percent, 100 - percent), 6))
+    return math.ceil(LEAST_STRETCHES * max(statistic.least_samples, _LEAST_IN_A_STRETCH))
+
+
 def fails_more(base: LatencyStore, run: LatencyStore, name: str) -> bool:
     """Whether a name fails more often in the run than chance explains, or so often that its median may be a failure."""
-    before, after = (share_scores("fail_ratio", store, name) for store in (base, run))
+    before, after = (share_scores(FAIL_RATIO, store, name) for store in (base, run))
     whole = Scores.joined(after)
     return score_z(before, after) >= SURE_Z or 2 * whole.total >= whole.size
 

@@ -3,17 +3,18 @@
 import itertools
 from collections.abc import Sequence
 
-from swarmproof.judge.limit_language.limits import Stretch, percent_of
+from swarmproof.judge.limit_language.limits import Stretch
+from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram
-from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.report.comparison.change import SHARES, Change
+from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
+from swarmproof.report.comparison.change import Change
 from swarmproof.report.numbers import in_words
 from swarmproof.report.topics.metrics import shown
 
 
-def extent_of(metric: str, store: LatencyStore) -> Stretch:
+def extent_of(statistic: Statistic, store: LatencyStore) -> Stretch:
     seconds = store.seconds()
-    margin = 1 if metric == "rate" else 0  # the load began and ended somewhere within these
+    margin = 1 if statistic.is_rate else 0  # the load began and ended somewhere within these
     return seconds[0] + margin, seconds[-1] + 1 - margin
 
 
@@ -22,47 +23,46 @@ def equal_parts(first: int, last: int, number: int) -> list[Stretch]:
 
 
 def counted_outcomes(
-    metric: str, store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None
+    statistic: Statistic, store: LatencyStore, name: str | None, start: int | None = None, end: int | None = None
 ) -> tuple[int, int, int, int]:
     """The outcomes that a figure counts. As for a threshold, untimed successes do not lower a ratio."""
     ok, failed, unknown, cancelled = store.outcomes(name, start, end)
-    if metric in SHARES and store.timed(name).total:
+    if statistic.is_ratio and store.timed(name).total:
         ok = store.responses(name, start, end)
-    if metric == "fail_ratio":
+    if statistic.counts_failures:
         failed += store.refused.count(name, start, end)
     return ok, failed, unknown, cancelled
 
 
-def figure_of(metric: str, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:
+def figure_of(statistic: Statistic, histogram: Histogram, outcomes: Sequence[int], length_s: float) -> float | None:
     """Seconds, a number a second, or a share; None without data."""
-    ok, failed, unknown, *_ = outcomes
-    ended = ok + failed + unknown
-    if metric == "rate":
+    ended = sum(outcomes[:CANCELLED])
+    if statistic.is_rate:
         return ended / length_s if length_s > 0 else None
     if not ended or not histogram.total:
         return None
-    if metric in SHARES:
-        return (failed if metric == "fail_ratio" else unknown) / ended
-    return (
-        histogram.percentile_us(percent) if (percent := percent_of(metric)) else histogram.sum_us / histogram.total
-    ) / 1e6
+    if statistic.outcome is not None:
+        return outcomes[statistic.outcome] / ended
+    if statistic.is_of_distribution:
+        return statistic.of_times(histogram)
+    return None
 
 
 def shown_figure(change: Change, value: float, *, is_time: bool) -> str:
-    if change.metric in SHARES:
+    if change.statistic.is_ratio:
         return f"{value:.2%}"
-    if change.metric == "rate":
+    if change.statistic.is_rate:
         return f"{value:.4g}/s"
     return in_words(value) if is_time and value >= 0 else shown(value, is_time=is_time)
 
 
 def beside_baseline(change: Change, base: float, measured: float, *, is_time: bool) -> str:
     was = f"baseline {shown_figure(change, base, is_time=is_time)}"
-    if change.metric in SHARES or not base:
+    if change.statistic.is_ratio or not base:
         return was
     return f"{was} ({(measured - base) / abs(base):+.1%})"
 
 
-def whole_figure(metric: str, store: LatencyStore, name: str | None) -> float | None:
+def whole_figure(statistic: Statistic, store: LatencyStore, name: str | None) -> float | None:
     span = store.span()
-    return figure_of(metric, store.timed(name), counted_outcomes(metric, store, name), span.end_s - span.begin_s)
+    return figure_of(statistic, store.timed(name), counted_outcomes(statistic, store, name), span.end_s - span.begin_s)

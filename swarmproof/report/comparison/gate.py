@@ -34,17 +34,15 @@ from swarmproof.judge.limit_language.limit_names import (
     why_merged,
     why_unusable,
 )
-from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, percent_of
 from swarmproof.judge.limit_language.selectors import Kind, each_name
+from swarmproof.judge.limit_language.statistics import FAIL_RATIO, Statistic
 from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.refused_calls import UNNAMED
-from swarmproof.report.comparison import variation
 from swarmproof.report.comparison.change import (
     FAILED,
     KEPT,
-    SHARES,
     UNKNOWN,
     Change,
     GateError,
@@ -72,13 +70,7 @@ from swarmproof.report.comparison.selected_runs import (
     why_unanswerable,
 )
 from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, figure_without_stalls, lateness_in
-from swarmproof.report.comparison.variation import (
-    LEAST_STRETCH_S,
-    LEAST_STRETCHES,
-    MOST_STRETCHES,
-    SURE_Z,
-    rank_z,
-)
+from swarmproof.report.comparison.variation import LEAST_STRETCH_S, LEAST_STRETCHES, MOST_STRETCHES, SURE_Z, rank_z
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
 
@@ -107,7 +99,7 @@ def judge_changes(changes: Sequence[Change], base: Contents, run: Contents) -> l
         if problem := next(iter(contents.damage.values()), ""):
             why = f"the records of the {which} are damaged: {problem}"
             return [Outcome(change.text, UNKNOWN, f"{change.text}: {why}") for change in changes]
-    limited = {change.operation for change in changes if change.metric == "fail_ratio" and change.above}
+    limited = {change.operation for change in changes if change.statistic.counts_failures and change.above}
     outcomes = []
     for change in changes:
         if is_of_each_name(change, (base.latency, run.latency)):
@@ -162,7 +154,7 @@ def _judge_each(change: Change, base: Contents, run: Contents, limited: Set[str 
         return doubted(found, _why_incomparable(named, base, run, is_limited=is_limited, ignores_failures=is_excused))
 
     for which, contents in (("base", base), ("run", run)):
-        if why := _why_too_short(change.metric, which, contents.latency):
+        if why := _why_too_short(change.statistic, which, contents.latency):
             return Outcome(change.text, UNKNOWN, f"{change.text}: too little data; {why}")
     stores = base.latency, run.latency
     return EachName(change, *stores, compared_names(change, stores)).outcome(review)
@@ -170,12 +162,12 @@ def _judge_each(change: Change, base: Contents, run: Contents, limited: Set[str 
 
 def _with_worse_names(change: Change, found: Outcome, base: LatencyStore, run: LatencyStore) -> Outcome:
     """A limit on all requests can hide one name. Its median needs fewer requests than other times do."""
-    if change.operation is not None or change.metric == RECOVERY:
+    if change.operation is not None or change.statistic.is_of_outages:
         return found
     if len(names := sorted({*each_name(base), *each_name(run)})) < 2:
         return found
     worse: dict[str, NameOutcome] = {}
-    for metric in dict.fromkeys([change.metric, change.metric if change.metric in NOT_TIMES else "p50"]):
+    for metric in dict.fromkeys([change.metric, "p50" if change.statistic.is_ordered else change.metric]):
         for one in EachName(replace(change, metric=metric), base, run, names).worse():
             worse.setdefault(one.name, replace(one, text=f"{metric} {one.text}"))
     if not worse:
@@ -189,8 +181,8 @@ def _why_stalls_matter(change: Change, found: Outcome | NameOutcome, base: Conte
     """A stall or the lateness of the generator can make the run look worse than it was, or the base."""
     if found.outcome not in (FAILED, KEPT) or found.base is None or found.run is None:
         return ""
-    best_base = figure_without_stalls(base.latency, change.metric, change.operation, found.base)
-    best_run = figure_without_stalls(run.latency, change.metric, change.operation, found.run)
+    best_base = figure_without_stalls(base.latency, change.statistic, change.operation, found.base)
+    best_run = figure_without_stalls(run.latency, change.statistic, change.operation, found.run)
     for which, figures in (("base", (best_base, found.run)), ("run", (found.base, best_run))):
         if change.exceeded(found.base, found.run) != change.exceeded(*figures) == (found.outcome == KEPT):
             return f"the generator stalled in the {which}, which could have changed the outcome"
@@ -203,8 +195,8 @@ def _why_lateness_matters(
     """Every generator is a little late, so only the difference between the two counts."""
     if not change.above or change.exceeded(base_s, run_s) == is_kept:
         return ""
-    later_s = lateness_in(run.latency, change.metric, change.operation, run_s)
-    later_s -= lateness_in(base.latency, change.metric, change.operation, base_s)
+    later_s = lateness_in(run.latency, change.statistic, change.operation, run_s)
+    later_s -= lateness_in(base.latency, change.statistic, change.operation, base_s)
     if change.exceeded(base_s + min(later_s, 0), run_s - max(later_s, 0) * (1 + LATENESS_ERROR)) != is_kept:
         return ""
     which = "base" if is_kept else "run"
@@ -229,13 +221,13 @@ def _why_unproven(run: Contents) -> str:
 
 def _why_calls_are_missing(change: Change, base: LatencyStore, run: LatencyStore) -> str:
     """Return why a figure is incomparable if it leaves out more refused calls in the run than in the base; or ""."""
-    if not (change.above and run.refused.count()) or change.metric == RECOVERY:
+    if not (change.above and run.refused.count()) or change.statistic.is_of_outages:
         return ""
     shares, sizes = [], []
     for store in (base, run):
         name = find_request(store, change.operation)
         missing = store.refused.count(UNNAMED) if name else 0
-        missing += 0 if change.metric == "fail_ratio" else store.refused.count(name)
+        missing += 0 if change.statistic.counts_failures else store.refused.count(name)
         sizes.append(max(1, sum(store.outcomes(name)[:3]) + missing))
         shares.append(missing / sizes[-1])
     before, after = shares
@@ -246,14 +238,14 @@ def _why_calls_are_missing(change: Change, base: LatencyStore, run: LatencyStore
 
 def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited: bool) -> str:
     """Return why failed requests make a time or a rate incomparable, or "". `is_limited`: by another `--fail-if`."""
-    if change.metric in (*SHARES, RECOVERY):
+    if change.statistic.is_ratio or change.statistic.is_of_outages:
         return ""
     shares, sizes = [], []
     # Which requests a metric depends on is not known, so all of them count.
     operation = None if find_metric(run.latency, change.operation) else change.operation
     for store in (base.latency, run.latency):
         name = find_operation(store.operations(), operation) if operation else None
-        ok, failed, unknown = counted_outcomes("fail_ratio", store, name)[:3]
+        ok, failed, unknown = counted_outcomes(FAIL_RATIO, store, name)[:3]
         sizes.append(max(1, ok + failed + unknown))
         shares.append(min(1.0, failed / sizes[-1]))
     before, after = shares
@@ -267,7 +259,7 @@ def _why_flattered(change: Change, base: Contents, run: Contents, *, is_limited:
 
 
 def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
-    if change.metric == RECOVERY:
+    if change.statistic.is_of_outages:
         stuck = [any(fault.not_recovered for fault in contents.faults) for contents in (base, run)]
         if any(stuck):
             which, outcome = ("base", UNKNOWN) if stuck[0] else ("run", FAILED)
@@ -296,16 +288,16 @@ def _judge(change: Change, base: Contents, run: Contents) -> Outcome:
         return Outcome(change.text, UNKNOWN, f"{change.text}: the {lacking} has no such operation")
     if names[0] != names[1] and any(is_last_word(store, operation) for store in stores):
         return Outcome(change.text, UNKNOWN, f"{change.text}: the base has {names[0]}, but the run has {names[1]}")
-    whole = [whole_figure(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
-    parts = [_stretches(change.metric, store, name) for store, name in zip(stores, names, strict=True)]
+    whole = [whole_figure(change.statistic, store, name) for store, name in zip(stores, names, strict=True)]
+    parts = [_stretches(change.statistic, store, name) for store, name in zip(stores, names, strict=True)]
     lacks = (
-        _lack(change.metric, which, contents, name)
+        _lack(change.statistic, which, contents, name)
         for which, contents, name, found in zip(("base", "run"), (base, run), names, parts, strict=True)
         if not found
     )
     needed = next(lacks, "no response time was recorded")
     sizes = [sum(store.outcomes(name)[:3]) for store, name in zip(stores, names, strict=True)]
-    if change.metric != "rate" and sizes[1] < _least_samples(change.metric):
+    if sizes[1] < change.statistic.least_samples:
         whole[1] = None
     return _decide(change, whole, parts, needed, sizes=sizes)
 
@@ -316,26 +308,28 @@ def _judge_metric(change: Change, wanted: str, stores: Sequence[LatencyStore]) -
     for which, store in zip(("base", "run"), stores, strict=True):
         if (info := find_metric(store, wanted)) is None:
             return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} has no such metric")
-        if problem := why_unusable(store, wanted, info, change.metric):
+        if problem := why_unusable(store, wanted, info, change.statistic):
             raise GateError(f"{change.text!r}: {problem.text}")
         if store.metrics.has_dropped(info):
             return Outcome(change.text, UNKNOWN, f"{change.text}: the {which} had too many metrics, and dropped values")
         values, span = info.values(), store.span()
         infos.append(info)
-        whole.append(metric_figure(values, change.metric, span.end_s - span.begin_s, is_upper_limit=change.above))
-        parts.append(metric_stretches(store, info.name, change.metric, is_upper_limit=change.above))
+        whole.append(metric_figure(values, change.statistic, span.end_s - span.begin_s, is_upper_limit=change.above))
+        parts.append(metric_stretches(store, info.name, change.statistic, is_upper_limit=change.above))
         sizes.append(values.complete.count + values.failed)
     if not are_alike(*infos):
         return Outcome(change.text, UNKNOWN, f"{change.text}: the runs have different units or kinds for it")
-    least = math.ceil(round(_least_samples(change.metric), 6))
-    if percent_of(change.metric) and sizes[1] < least:
+    least = _least_count(change.statistic)
+    if change.statistic.is_of_distribution and sizes[1] < least:
         whole[1] = None
     needed = f"each run needs {LEAST_STRETCHES} intervals of {LEAST_STRETCH_S} s with {some(least, 'value')} each"
     found = _decide(change, whole, parts, needed, sizes=sizes, is_time=infos[0].is_time)
-    if found.outcome == KEPT and change.metric == "fail_ratio":
+    if found.outcome == KEPT and change.statistic.counts_failures:
         base = found.base or 0.0
         if why := why_hangs_may_fail(infos[1], infos[1].values(), lambda share: not change.exceeded(base, share)):
             return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
+    elif found.outcome == KEPT and change.statistic.is_unordered and (failed := infos[1].values().failed):
+        return _unknown_if(found, f"it leaves out {some(failed, 'block')} that failed")
     elif found.outcome == KEPT and (why := _why_values_are_missing(change, found, infos[0].name, stores, sizes)):
         return replace(found, outcome=UNKNOWN, text=f"{found.text}; {why}")
     return found
@@ -345,13 +339,13 @@ def _why_values_are_missing(
     change: Change, found: Outcome, name: str, stores: Sequence[LatencyStore], sizes: Sequence[int]
 ) -> str:
     """Return why a time of streams is incomparable, or "". A fault that cuts streams in both runs is no reason."""
-    if not change.above or change.metric == "rate":
+    if not change.above or change.statistic.is_rate:
         return ""
     limit_s = change.limit(found.base or 0.0)
     counts = [missing_values(store, name, limit_s).total() for store in stores]
     totals = [max(1, size + count) for size, count in zip(sizes, counts, strict=True)]
     before, after = (count / total for count, total in zip(counts, totals, strict=True))
-    allowed = min(_FEW_FAILURES, 1 - (percent_of(change.metric) or 0.0) / 100)
+    allowed = min(_FEW_FAILURES, change.statistic.unsampled_share)
     if after <= before + SURE_Z * _share_noise(before, totals) + allowed:
         return ""
     return f"{after:.1%} of the run's values could not be measured (baseline {before:.1%}), {WHY_MISSING}"
@@ -402,7 +396,7 @@ def _why_not_noise(allowed: Sequence[float], found: Sequence[float]) -> str:
 
 def _noise(change: Change, base: float, stretches: Sequence[float], sizes: Sequence[int]) -> float:
     """One standard deviation of the figure. Medians keep an outage in the base from excusing a longer one."""
-    if change.metric in SHARES:
+    if change.statistic.is_ratio:
         return _share_noise(base, sizes)
     middle = median(stretches)
     return _DEVIATIONS_PER_MAD * median([abs(value - middle) for value in stretches])
@@ -412,25 +406,25 @@ def _share_noise(share: float, sizes: Sequence[int]) -> float:
     return math.sqrt(share * (1 - share) * sum(1 / size for size in sizes))
 
 
-def _why_too_short(metric: str, which: str, store: LatencyStore) -> str:
+def _why_too_short(statistic: Statistic, which: str, store: LatencyStore) -> str:
     if not store.seconds():
         return f"the {which} has no requests"
-    first, last = extent_of(metric, store)
+    first, last = extent_of(statistic, store)
     if last - first >= LEAST_STRETCHES * LEAST_STRETCH_S:
         return ""
-    span, least_s = store.span(), LEAST_STRETCHES * LEAST_STRETCH_S + (2 if metric == "rate" else 0)
+    span, least_s = store.span(), LEAST_STRETCHES * LEAST_STRETCH_S + (2 if statistic.is_rate else 0)
     ended_s = min(span.end_s, store.seconds()[-1] + 1) - span.begin_s
     return f"this requires {least_s} s or more of load in each run, and the {which} had responses for {ended_s:.0f} s"
 
 
-def _lack(metric: str, which: str, contents: Contents, name: str | None) -> str:
+def _lack(statistic: Statistic, which: str, contents: Contents, name: str | None) -> str:
     """Say why a run cannot be cut into enough stretches: it is too short, too small, or has a gap."""
-    store, least = contents.latency, math.ceil(round(_least_samples(metric), 6))
+    store, least = contents.latency, _least_count(statistic)
     if not store.seconds(name):
         return f"the {which} has no requests"
-    if why := _why_too_short(metric, which, store):
+    if why := _why_too_short(statistic, which, store):
         return why
-    first, last = extent_of(metric, store)
+    first, last = extent_of(statistic, store)
     sizes = {part: store.timed(name, *part).total for part in equal_parts(first, last, LEAST_STRETCHES)}
     if (total := sum(sizes.values())) < least * LEAST_STRETCHES:
         return (
@@ -444,25 +438,26 @@ def _lack(metric: str, which: str, contents: Contents, name: str | None) -> str:
     )
 
 
-def _stretches(metric: str, store: LatencyStore, name: str | None) -> list[float]:
+def _stretches(statistic: Statistic, store: LatencyStore, name: str | None) -> list[float]:
     """The figure of as many equal stretches as hold enough; [] if too few do."""
     if not store.seconds(name):
         return []
-    first, last = extent_of(metric, store)
+    first, last = extent_of(statistic, store)
     for number in range(min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S), LEAST_STRETCHES - 1, -1):
         found = []
         for start, end in equal_parts(first, last, number):
-            histogram, outcomes = store.timed(name, start, end), counted_outcomes(metric, store, name, start, end)
-            if metric != "rate" and histogram.total < _least_samples(metric):
+            histogram, outcomes = store.timed(name, start, end), counted_outcomes(statistic, store, name, start, end)
+            if histogram.total < statistic.least_samples:
                 break
-            found.append(figure_of(metric, histogram, outcomes, end - start) or 0.0)
+            found.append(figure_of(statistic, histogram, outcomes, end - start) or 0.0)
         if len(found) == number:
             return found
     return []
 
 
-def _least_samples(metric: str) -> float:
-    return variation.least_samples(percent_of(metric))
+def _least_count(statistic: Statistic) -> int:
+    """The samples that a message asks for in each stretch."""
+    return max(math.ceil(round(statistic.least_samples, 6)), 1)
 
 
 def _recovery_blur_s(row: dict[str, str]) -> float:

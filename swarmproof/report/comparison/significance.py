@@ -12,10 +12,11 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from swarmproof.judge.limit_language.limits import Stretch, percent_of
+from swarmproof.judge.limit_language.limits import Stretch
+from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
-from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.report.comparison.change import SHARES, Change
+from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore
+from swarmproof.report.comparison.change import Change
 from swarmproof.report.comparison.figures import counted_outcomes, equal_parts, extent_of, figure_of
 from swarmproof.report.comparison.variation import LEAST_STRETCH_S, MOST_STRETCHES, rank_z
 
@@ -46,22 +47,23 @@ class Scores(NamedTuple):
 
 def excess_z(change: Change, base: LatencyStore, run: LatencyStore, name: str) -> float:
     """Return how far the run lies beyond the base at the limit; negative if it is within the limit."""
-    sign, metric = 1 if change.above else -1, change.metric
-    if metric in SHARES:
-        before, after = (share_scores(metric, store, name) for store in (base, run))
+    sign, statistic = 1 if change.above else -1, change.statistic
+    if statistic.is_ratio:
+        before, after = (share_scores(statistic, store, name) for store in (base, run))
         at_limit = (min(max(part.total + change.by * part.size, 0), part.size) for part in before)
         return sign * score_z(list(map(Scores.of_share, at_limit, (part.size for part in before))), after)
-    if percent := percent_of(metric):
-        allowed = [_scaled(base.timed(name, *part), change.limit(1.0)) for part in _stretches(metric, base)]
+    if percent := statistic.percent:
+        allowed = [_scaled(base.timed(name, *part), change.limit(1.0)) for part in _stretches(statistic, base)]
         return sign * _percentile_z(percent, allowed, run.timed(name))
-    limits, found = list(map(change.limit, _figures(metric, base, name))), _figures(metric, run, name)
+    limits, found = list(map(change.limit, _figures(statistic, base, name))), _figures(statistic, run, name)
     return sign * rank_z(limits, found) if limits and found else 0.0
 
 
-def share_scores(metric: str, store: LatencyStore, name: str) -> list[Scores]:
+def share_scores(statistic: Statistic, store: LatencyStore, name: str) -> list[Scores]:
     """For each stretch, the failed or unknown requests among all of a name."""
-    rows = (counted_outcomes(metric, store, name, *part)[:3] for part in _stretches(metric, store))
-    return [Scores.of_share(row[1 if metric == "fail_ratio" else 2], sum(row)) for row in rows]
+    rows = (counted_outcomes(statistic, store, name, *part)[:3] for part in _stretches(statistic, store))
+    outcome = FAILED if statistic.counts_failures else UNKNOWN
+    return [Scores.of_share(row[outcome], sum(row)) for row in rows]
 
 
 def score_z(base: Sequence[Scores], run: Sequence[Scores]) -> float:
@@ -100,16 +102,16 @@ def _scaled(times: Histogram, factor: float) -> Histogram:
     return Histogram.of(values_us.round().astype(np.int64), times.counts)
 
 
-def _stretches(metric: str, store: LatencyStore) -> list[Stretch]:
+def _stretches(statistic: Statistic, store: LatencyStore) -> list[Stretch]:
     if not store.seconds():
         return []
-    first, last = extent_of(metric, store)
+    first, last = extent_of(statistic, store)
     return equal_parts(first, last, max(1, min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S)))
 
 
-def _figures(metric: str, store: LatencyStore, name: str) -> list[float]:
+def _figures(statistic: Statistic, store: LatencyStore, name: str) -> list[float]:
     found = (
-        figure_of(metric, store.timed(name, start, end), store.outcomes(name, start, end), end - start)
-        for start, end in _stretches(metric, store)
+        figure_of(statistic, store.timed(name, start, end), store.outcomes(name, start, end), end - start)
+        for start, end in _stretches(statistic, store)
     )
     return [figure for figure in found if figure is not None]

@@ -6,7 +6,8 @@ from typing import Final
 from swarmproof.judge.checks.load.lag import long_stalls
 from swarmproof.judge.checks.performance.stalled_limits import Delays, best_figure
 from swarmproof.judge.limit_language.limit_names import find_metric
-from swarmproof.judge.limit_language.limits import NOT_TIMES, RECOVERY, Limit
+from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.latency import LatencyStore
 
 #: `lateness_in` is an estimate, and a busy machine also slows the system calls within a service time. So a remainder
@@ -14,25 +15,29 @@ from swarmproof.records.measurements.latency import LatencyStore
 LATENESS_ERROR: Final = 0.25
 
 
-def figure_without_stalls(store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
+def figure_without_stalls(store: LatencyStore, statistic: Statistic, name: str | None, measured: float) -> float:
     """Return the best value that `measured` can stand for. The bounds of a recovery already allow for stalls."""
-    if metric == RECOVERY or not long_stalls(store):
+    if statistic.is_of_outages or not long_stalls(store):
         return measured
-    return _figure_without(Delays.STALLS, store, metric, name, measured)
+    return _figure_without(Delays.STALLS, store, statistic, name, measured)
 
 
-def lateness_in(store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
+def lateness_in(store: LatencyStore, statistic: Statistic, name: str | None, measured: float) -> float:
     """Return the part of the time `measured` that is the generator's own lateness; 0 for any other figure."""
-    if metric == RECOVERY or metric in NOT_TIMES:
+    if not statistic.is_of_distribution:
         return 0.0
-    return max(measured - _figure_without(Delays.LATENESS, store, metric, name, measured), 0.0)
+    return max(measured - _figure_without(Delays.LATENESS, store, statistic, name, measured), 0.0)
 
 
-def _figure_without(delays: Delays, store: LatencyStore, metric: str, name: str | None, measured: float) -> float:
+def _figure_without(
+    delays: Delays, store: LatencyStore, statistic: Statistic, name: str | None, measured: float
+) -> float:
     info, span = find_metric(store, name), store.span()
-    is_time = metric not in NOT_TIMES and (not info or info.is_time)
-    sign, unit = (">", "/s") if metric == "rate" else ("<", "s" if is_time else None)
-    limit = Limit(metric, "", metric, name, None, None, sign, measured, unit, aborts=False)
+    is_time = statistic.can_be_time and (not info or info.is_time)
+    sign, unit = "<", "s" if is_time else None
+    if statistic.is_rate:
+        sign, unit = ">", "/s"
+    limit = Limit(statistic.name, "", statistic.name, name, None, None, sign, measured, unit, aborts=False)
     stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
     best = best_figure(store, limit, [(int(span.begin_s), stop)], span, delays)
     return measured if best is None else best

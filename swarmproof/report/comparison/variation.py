@@ -11,6 +11,7 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
+from swarmproof.judge.limit_language.statistics import least_samples
 from swarmproof.records.measurements.latency import RESPONSE, LatencyStore
 
 #: Stretches that a run is cut into: the more of them, the finer the test; below the least it could never be sure.
@@ -18,8 +19,6 @@ MOST_STRETCHES: Final = 12
 LEAST_STRETCHES: Final = 5
 #: A stretch is no shorter than this: histograms are kept by the second.
 LEAST_STRETCH_S: Final = 2
-#: Samples beyond the percentile that a stretch must hold, or its percentile is one sample's luck.
-LEAST_BEYOND: Final = 2
 #: Two-sided one percent of the normal distribution.
 SURE_Z: Final = 2.576
 
@@ -32,11 +31,6 @@ TOO_FEW: Final = "too few samples to tell"
 def difference(a: LatencyStore, b: LatencyStore, operation: str | None, percent: float) -> str:
     """HIGHER or LOWER (b than a), WITHIN or TOO_FEW."""
     return ranked(stretches(a, operation, percent), stretches(b, operation, percent))
-
-
-def least_samples(percent: float | None) -> float:
-    """The samples that a stretch needs for this percentile, or for another figure."""
-    return 1 if percent is None else LEAST_BEYOND / (1 - max(percent, 100 - percent) / 100)
 
 
 def ranked(ours: Sequence[float], theirs: Sequence[float]) -> str:

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.limit_language.limit_names import find_request
-from swarmproof.judge.limit_language.limits import RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.limit_language.selectors import Kind, selection_of
 from swarmproof.judge.questions import LIMITS
 from swarmproof.records.measurements.violations import INFORMATIONAL
@@ -42,7 +42,7 @@ def _subjects(finding: Finding, contents: "Contents") -> Iterator[str]:
 
 
 def _limited(limit: Limit, contents: "Contents") -> list[str]:
-    if limit.metric == RECOVERY:
+    if limit.statistic.is_of_outages:
         return [""]
     if selection := selection_of(contents.latency, limit.operation):
         return [selection.selector.name] if selection.selector.kind is Kind.CLASS else [*selection.classes] or [""]

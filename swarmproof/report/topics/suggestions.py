@@ -13,7 +13,7 @@ from swarmproof.judge.checks.load.sizing import size_load
 from swarmproof.judge.checks.observations import failures_of
 from swarmproof.judge.kinds import DROPPED_CONNECTION, FAILED_REQUESTS
 from swarmproof.judge.kinds.table import kind_of_observation
-from swarmproof.judge.limit_language.limits import BEFORE, DURING, RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.limits import BEFORE, DURING, Limit, stored_limits
 from swarmproof.judge.limit_language.selectors import covered_requests
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.questions import DATA
@@ -94,7 +94,7 @@ def _for_failures(contents: Contents) -> str:
         return _for_slowdown(contents) or _for_accepted_failures(contents)
     limits = (limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit))
     of_faults = (limit for limit in limits if limit.phase in (None, DURING) and not limit.is_without_faults)
-    if any(limit.metric in (RECOVERY, "fail_ratio", "unknown_ratio") for limit in of_faults):
+    if any(limit.statistic.is_of_outages or limit.statistic.is_ratio for limit in of_faults):
         return _for_slowdown(contents) or _for_accepted_failures(contents)
     caught_up_s = [backlog.caught_up_s or 0.0 for backlog in backlogs_of(contents.stored)]
     if after_s and math.isfinite(limit_s := _MARGIN * max([after_s, *caught_up_s])):
@@ -132,10 +132,10 @@ def _for_slowdown(contents: Contents) -> str:
 
 
 def _covers(limit: Limit, row: Row, change: Change, contents: Contents) -> bool:
-    if limit.metric == RECOVERY:  # requests that wait for the end of an outage
+    if limit.statistic.is_of_outages:  # requests that wait for the end of an outage
         return bool(recovery_time(contents).after_s) and change.phase == DURING
     is_named = not covered_requests(contents.latency, [limit.operation]).isdisjoint([None, row.name])
-    return limit.bounds_waits and limit.phase in (None, change.phase) and is_named
+    return limit.accepts_times and limit.phase in (None, change.phase) and is_named
 
 
 def _unasked(contents: Contents, decision: Decision) -> Iterator[str]:

@@ -21,7 +21,7 @@ from swarmproof.judge.kinds import (
     OPEN_SLOWDOWN,
     UNSERVED_USERS,
 )
-from swarmproof.judge.limit_language.limits import RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.questions import FAILING
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
 from swarmproof.records.internal_errors import line_of
@@ -120,10 +120,10 @@ def _questions(contents: "Contents") -> Iterator[tuple[Question, bool, list[Serv
     if at_the_end := [found for found in findings if found.kind in _AT_THE_END]:
         yield Question(load, fault_ns=fault_ns), False, servers_of_findings(at_the_end, contents)
     is_late = any(found.kind == LATE_RECOVERY for found in findings)
-    if is_late or any(limit.metric == RECOVERY and result.holds is False for limit, result in failed):
+    if is_late or any(limit.statistic.is_of_outages and result.holds is False for limit, result in failed):
         yield Question(load, [(fault_ns or load[0], load[1])], fault_ns=fault_ns), False, None
     for limit, result in sorted(failed, key=lambda pair: pair[1].holds is None):
-        is_time = limit.is_upper and limit.is_of_distribution and result.measured is not None
+        is_time = limit.is_upper and limit.statistic.is_ordered and result.measured is not None
         if is_time and (question := _of_limit(contents, limit, load, fault_ns)):
             yield question, result.holds is False, servers_of_limit(limit, contents)
 
@@ -147,7 +147,8 @@ def time_and_share(
     """Return the time that a request may take, and the share of all waiting that belongs to the limit's requests."""
     times = [store.histogram(None, start_s=first, end_s=stop) for first, stop in stretches]
     if samples.info or samples.task:  # it consists of several requests, each of which is shorter
-        slowest_us = max((one.percentile_us(limit.percent or 99) for one in times if one.total), default=inf)
+        percent = limit.statistic.sampled_percent
+        slowest_us = max((one.percentile_us(percent) for one in times if one.total), default=inf)
         return min(limit.value, slowest_us / US_PER_S), 1.0
     return limit.value, min(samples.times.sum_us / (sum(one.sum_us for one in times) or 1), 1.0)
 

@@ -25,7 +25,7 @@ from swarmproof.faults.needs import ResolvedFault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.variants import use_of
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, known_claims, why_uncheckable
-from swarmproof.judge.limit_language.limits import MEMORY, Limit, limit_table, read_limit, split_limit
+from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit, split_limit
 from swarmproof.judge.observations.tolerance_subjects import OF_SERVICES, unknown_subjects
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.records.run.run_info import EvidenceBounds
@@ -230,7 +230,7 @@ class Plan(BaseModel):
 
     def check_memory_limits(self) -> None:
         """Raise PlacedError for a memory threshold that names no service of which the run takes samples."""
-        for limit in (limit for limit in self.limits if limit.metric == MEMORY):
+        for limit in (limit for limit in self.limits if limit.statistic.is_of_service):
             known = dict.fromkeys(
                 name
                 for table in self.target

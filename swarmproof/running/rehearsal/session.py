@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.judge.limit_language.limit_names import why_unmatched
-from swarmproof.judge.limit_language.limits import MEMORY, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import selector_of
 from swarmproof.load.startup.jobs import TryJob
 from swarmproof.records.examples.steps import Began, Step
@@ -171,7 +171,8 @@ def _print_logs(supervisor: Supervisor, failed: list[Step], printer: Printer) ->
 
 def _print_unknown_names(limits: Sequence[Limit], run: RunDirectory, printer: Printer) -> None:
     """It is no failure, because a run may send requests that one user does not."""
-    if named := {limit.left: limit.operation for limit in limits if limit.operation and limit.metric != MEMORY}:
+    of_load = (limit for limit in limits if not limit.statistic.is_of_service)
+    if named := {limit.left: limit.operation for limit in of_load if limit.operation}:
         store = LatencyStore.load(run)
         for left, name in named.items():
             if not selector_of(store, name) and (why := why_unmatched(store, redact(name))):

@@ -11,6 +11,7 @@ from swarmproof.judge.checks.availability.outages import recovery_of
 from swarmproof.judge.checks.load.lag import was_bottleneck
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import limit_table, split_limit
+from swarmproof.judge.limit_language.statistics import statistic_named
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.stall_discount import possible_timeouts
 from swarmproof.load.control.abort_thresholds import Watch
@@ -85,7 +86,7 @@ def test_the_backlog_of_a_stall_is_not_held_against_the_server():
     assert (held(case), result_of(checked(case))) == ([None, True, None], CLEAN)
     watch = Watch({"thresholds": {"p95 over 1s": "< 100ms abort"}})
     assert not any(watch.missed(case.latency, world.ns(at_s), world.ns(0), has_workers=False) for at_s in range(9, 20))
-    assert figure_without_stalls(case.latency, "p95", None, 0.7) == pytest.approx(0.016, abs=0.002)
+    assert figure_without_stalls(case.latency, statistic_named("p95"), None, 0.7) == pytest.approx(0.016, abs=0.002)
 
 
 def test_only_the_failures_in_a_stall_are_counted_as_its_timeouts():

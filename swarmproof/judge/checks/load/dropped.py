@@ -10,7 +10,7 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.kinds import DROPPED_IN_OUTAGE, GENERATOR_TROUBLE
-from swarmproof.judge.limit_language.limits import MEMORY, RECOVERY, Limit, stored_limits
+from swarmproof.judge.limit_language.limits import Limit, stored_limits
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, only_slows
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
 from swarmproof.records.run.observations import Observation
@@ -54,4 +54,4 @@ def _limits_requests(case: Case) -> bool:
     """Whether a threshold might have been missed if the dropped arrivals had been sent."""
     limits = (limit for limit in stored_limits(case.info.all_thresholds) if isinstance(limit, Limit))
     # A fault causes these drops, so a limit on the classes without one is not about them.
-    return any(limit.metric not in (RECOVERY, MEMORY) and not limit.is_without_faults for limit in limits)
+    return any(limit.statistic.is_of_samples and not limit.is_without_faults for limit in limits)

@@ -17,7 +17,7 @@ import numpy as np
 from swarmproof.core.message import TRY, Message
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.limit_language.limits import DURING, RATIOS
+from swarmproof.judge.limit_language.limits import DURING
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.histogram import (
@@ -111,7 +111,12 @@ class Diverted:
         )
 
     def bound(self, figure: Figure = Samples.figure, *, is_highest: bool) -> float | None:
-        """Return the lowest or the highest figure that the pages which were asked for might have had."""
+        """Return the lowest or the highest figure that the pages which were asked for might have had.
+
+        Return None if it has no such bound.
+        """
+        if self.samples.limit.statistic.is_unordered:
+            return None
         by_second: dict[int, list[tuple[int, int]]] = {}
         for seconds in self.rows.values():
             for at_s, row in seconds.items():
@@ -152,7 +157,7 @@ class _Bound(Samples):
         if self.is_highest:
             count = min(sum(count for count, _ in self._rows), times.total)
             longest_us = HIGHEST_US
-            if self.limit.metric == "mean" and count < times.total:  # no recorded request can outlast the load
+            if self.limit.statistic.is_average and count < times.total:  # no recorded request can outlast the load
                 longest_us = min(max(round(self.store.span().length_s * US_PER_S), times.max_us), HIGHEST_US)
             return merge([times.highest(times.total - count), Histogram.of(np.array([longest_us]), np.array([count]))])
         # A block or a task takes longer than its request, by an unknown time.
@@ -165,11 +170,11 @@ class _Bound(Samples):
             return self.figure_of(self.times) if self.times.total else None
         if (figure := part.window_figure()) is None or not count or not (size := _size(part)):
             return figure
-        if self.limit.metric not in RATIOS:
+        if not self.limit.statistic.is_ratio:
             return figure * self._speedup() if self.is_highest else figure * max(size - count, 0) / size
         if not self.is_highest:
             return figure  # they were counted as successes
-        if self.limit.metric == "fail_ratio" and not part.info:
+        if self.limit.statistic.counts_failures and not part.info:
             return part.fail_ratio(among_successes=count)
         failed = part.values.failed if part.info else part.outcomes[2]
         return min((failed + count) / max(size + failed if part.info else size - part.untimed, 1), 1.0)

@@ -44,7 +44,8 @@ def why_doubtful_samples_may_decide(
     answer = None if measured is None else limit.holds(measured)
     for adds_all in (True, False):
         other = figure(_WithDoubtful(**_fields_of(samples), doubtful=doubtful, adds_all=adds_all))  # type: ignore[arg-type]
-        if other is not None and limit.holds(other) is not answer:
+        # Some other choice of the doubtful samples may give a spread that lies beyond both of these.
+        if other is not None and (limit.statistic.is_unordered or limit.holds(other) is not answer):
             count = sum(doubtful.outcomes()[:3])
             if selection.is_task:
                 text = f"{plural(count, 'visit')} ended before a task was chosen, and could have changed the answer"

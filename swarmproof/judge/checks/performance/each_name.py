@@ -6,8 +6,9 @@ from typing import Final
 
 from swarmproof.core.message import Message
 from swarmproof.judge.limit_language.limit_names import bare_name
-from swarmproof.judge.limit_language.limits import RATIOS, Limit, Result
+from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import expanded
+from swarmproof.judge.limit_language.statistics import MAX, MIN
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import ADVICE, is_folded
@@ -25,7 +26,7 @@ def result_of_each(store: LatencyStore, limit: Limit, result_of: Callable[[Limit
         return _missed(limit, missed, len(figures))
     checked = list(figures.values())
     # Some failures and waits have no name, such as a refused connection.
-    if not figures or (limit.is_upper and (limit.is_of_distribution or limit.metric in RATIOS)):
+    if not figures or (limit.is_upper and (limit.is_of_distribution or limit.statistic.is_ratio)):
         checked.append(result_of(replace(limit, operation=None)))
     for holds in (False, None):
         if failed := [result for result in checked if result.holds is holds]:
@@ -58,5 +59,6 @@ def _missed(limit: Limit, missed: dict[str, Result], names: int) -> Result:
 def _holds_for_any_part(limit: Limit, result_of: Callable[[Limit], Result]) -> bool:
     """Whether a limit that a row of many names keeps must also hold for each of them."""
     if limit.is_of_distribution:
-        return bool(result_of(replace(limit, metric="max" if limit.is_upper else "min")).holds)
-    return limit.is_upper and (limit.metric not in RATIOS or not result_of(limit).measured)
+        extreme = MAX if limit.is_upper else MIN
+        return limit.statistic.is_ordered and bool(result_of(replace(limit, metric=extreme.name)).holds)
+    return limit.is_upper and (not limit.statistic.is_ratio or not result_of(limit).measured)

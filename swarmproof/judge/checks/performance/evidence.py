@@ -20,7 +20,7 @@ from swarmproof.judge.limit_language.limit_names import (
     is_only_of_listeners,
     why_hangs_may_fail,
 )
-from swarmproof.judge.limit_language.limits import BEFORE, NOT_TIMES, RATIOS, Limit, misfit
+from swarmproof.judge.limit_language.limits import BEFORE, Limit, misfit
 from swarmproof.judge.limit_language.selectors import selection_of
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
@@ -101,7 +101,7 @@ def why_undecided(case: Measured, limit: Limit) -> str:
         if why := too_long("stream", [(count, lower_bound_s(length)) for (_, length), count in unended]):
             return why
         # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
-        tolerates_some = limit.metric != "max"
+        tolerates_some = not limit.statistic.is_greatest
         request = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
     # The request of a blocked user has no name yet, and its wait is known only to BLOCKED_AFTER_S.
     may_be_blocked = not request or request in store.evidence.heard
@@ -126,20 +126,23 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float, user_class: str)
         accounts = case.latency.evidence.load.classes.items()
         user_s = sum(account.running.total() for name, account in accounts if user_class in ("", name))
         users = max(user_s / max(case.latency.span().length_s, 1), 1)
-    return (1 - (limit.percent or 99.0) / 100) * users * period_s
+    return limit.statistic.unsampled_share * users * period_s
 
 
 def why_values_are_missing(samples: Samples) -> Message | None:
     """Return why a limit is unknown; None if it holds even if every missing value of a stream, group or call is bad."""
     limit, info = samples.limit, samples.info
-    if info and limit.metric == "fail_ratio":
+    if info and limit.statistic.counts_failures:
         # Hanging blocks are recorded when the load ends, so only the last window has them.
         from_s = int(samples.store.span().end_s) - limit.window_s if limit.window_s else 0
         last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
         why = why_hangs_may_fail(info, last.values, limit.holds)
         return Message(why) if why else None
+    # The time of a failed block can raise a level, but it is no bound for any other figure.
+    if info and limit.statistic.is_unordered and (failed := samples.values.failed):
+        return Message(f"it leaves out {plural(failed, 'block')} that failed")
     if info and limit.bounds_waits and (missing := missing_values(samples.store, info.name, limit.value)):
-        allowed = 1 - (limit.percent or 100.0) / 100
+        allowed = limit.statistic.ignored_share
         for window in samples.windows():
             count, values = window.total_of(missing), window.values.complete
             if count and values.above(limit.value).count + count > allowed * (values.count + count):
@@ -167,7 +170,7 @@ def _counts_waits(load: LoadInfo, limit: Limit, user_class: str) -> bool:
 def outnumbered_waits(case: "Case", samples: Samples) -> str:
     """For `not_checked`: long waits that ended, but left too few samples to miss the limit; "" without any."""
     load, limit, info = case.info.load, samples.limit, samples.info
-    if not limit.bounds_waits or limit.metric == "max" or (info and info.kind == METRIC):
+    if not limit.bounds_waits or limit.statistic.is_greatest or (info and info.kind == METRIC):
         return ""
     long_s = max(limit.value, BLOCKED_AFTER_S)
     if info:
@@ -194,11 +197,11 @@ def why_weak(samples: Samples, whole: LatencyStore) -> str:
     limit, info, store = samples.limit, samples.info, samples.store
     if why := misfit(limit):  # only in runs of earlier releases
         return f"has a wrong unit: {why}"
-    if info and info.kind == METRIC and limit.metric not in NOT_TIMES:
+    if info and info.kind == METRIC and limit.statistic.can_be_time:
         return ""  # a script may add any value
-    if limit.holds(0) and limit.holds(1 if limit.metric in RATIOS else math.inf):
+    if limit.holds(0) and limit.holds(1 if limit.statistic.is_ratio else math.inf):
         return "could not have been missed: every possible value passes"
-    if limit.metric in RATIOS and limit.is_upper and limit.value == 1 and limit.unit is None:
+    if limit.statistic.is_ratio and limit.is_upper and limit.value == 1 and limit.unit is None:
         return "is missed only by a share of 100%; for one per cent write 1%"
     if limit.is_of_distribution:
         if samples.request in whole.listeners.operations() and limit.unit is not None:
@@ -221,7 +224,8 @@ def why_beyond_the_run(limit: Limit, whole: LatencyStore, longest_s: float = 0) 
 
 def _needs_untimed_events(samples: Samples) -> bool:
     limit, has_timed = samples.limit, samples.store.timed(samples.request).total > 0
-    if limit.metric in RATIOS:
+    if limit.statistic.is_ratio:
         return limit.is_upper and not has_timed
     rates = ((sum(part.outcomes) - part.untimed) / part.length_s for part in samples.windows() if part.length_s)
-    return limit.metric == "rate" and limit.operation is None and has_timed and not all(map(limit.holds, rates))
+    is_overall_rate = limit.statistic.is_rate and limit.operation is None
+    return is_overall_rate and has_timed and not all(map(limit.holds, rates))

@@ -12,10 +12,12 @@ from swarmproof.judge.limit_language.limit_names import (
     why_ambiguous,
     why_unusable,
 )
-from swarmproof.judge.limit_language.limits import MEMORY, NOT_TIMES, RATIOS, TOTALS, Limit, Stretch, percent_of
+from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.limit_language.selectors import Selection, expanded, is_each, selection_of, selector_of
+from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.durations import UNITS_S
 from swarmproof.records.measurements import during
+from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import UNREPORTED
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
@@ -53,6 +55,8 @@ class Samples:
         For `*`, return the samples of the name with the worst figure.
         """
         if is_each(store, limit):
+            if _why_not_for_each(limit):
+                return None
             named = (cls.of(store, one, stretches, load) for one in expanded(store, limit))
             figures = [(figure, one) for one in named if one and (figure := one.figure()) is not None]
             return (max if limit.is_upper else min)(figures, key=lambda pair: pair[0])[1] if figures else None
@@ -62,9 +66,10 @@ class Samples:
         info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
         if limit.operation is not None and (not (info or request) or why_inapplicable(store, limit)):
             return None
-        counts_refusals = limit.operation is None and limit.metric in ("rate", "count", "fail_ratio")
+        statistic = limit.statistic
+        counts_refusals = limit.operation is None and (statistic.counts_samples or statistic.counts_failures)
         refusals: Mapping[int, int] = store.final_refusals() if counts_refusals else {}
-        counts_raised = limit.operation is None and limit.metric == "fail_ratio"
+        counts_raised = limit.operation is None and statistic.counts_failures
         raised: Mapping[int, int] = store.evidence.raised_calls(*UNREPORTED) if counts_raised else {}
         pushes: Mapping[int, int] = store.failed_pushes() if counts_raised else {}
         return cls(store, limit, stretches, load, info, request, refusals, raised, pushes)
@@ -150,7 +155,7 @@ class Samples:
     @property
     def untimed(self) -> int:
         """The successes without a response time. A ratio of a name that is never timed takes them for its requests."""
-        if self.limit.metric in RATIOS and not self.store.timed(self.request).total:
+        if self.limit.statistic.is_ratio and not self.store.timed(self.request).total:
             return 0
         return sum(self.store.untimed(self.request, *stretch) for stretch in self.stretches)
 
@@ -180,31 +185,28 @@ class Samples:
 
     def _of_values(self, values: Values) -> float | None:
         limit = self.limit
-        found = metric_figure(values, limit.metric, self.length_s, is_upper_limit=limit.is_upper)
-        if found is None and limit.is_upper and limit.is_of_distribution:
+        found = metric_figure(values, limit.statistic, self.length_s, is_upper_limit=limit.is_upper)
+        if found is None and limit.is_upper and limit.statistic.is_ordered:
             # Without a complete block, the others can still miss a limit, but they cannot meet it.
             slow = values.incomplete.above(limit.value)
-            return slow.figure(limit.percent or limit.metric) if slow.count else None
+            return limit.statistic.of_values(slow) if slow.count else None
         return found
 
     def _of_requests(self) -> float | None:
-        metric, (ok, failed, unknown), refused = self.limit.metric, self.outcomes, self.total_of(self.refusals)
+        statistic, (ok, failed, unknown) = self.limit.statistic, self.outcomes
         ended = ok + failed + unknown
-        if metric in ("rate", "count"):
-            length_s = self.length_s if metric == "rate" else 1
-            return (0 if refused and not ok else ended) / length_s if length_s else None
-        if metric == "fail_ratio":
+        if statistic.counts_samples:
+            length_s = self.length_s if statistic.is_rate else 1
+            is_only_refused = not ok and self.total_of(self.refusals)
+            return (0 if is_only_refused else ended) / length_s if length_s else None
+        if statistic.counts_failures:
             return self.fail_ratio()
-        if metric in RATIOS:
+        if statistic.is_ratio:
             return unknown / total if (total := ended - self.untimed) else None
-        return self.figure_of(self.times) if ended and self.times.total else None
+        return self.figure_of(self.times) if statistic.is_of_distribution and ended and self.times.total else None
 
     def figure_of(self, times: Histogram) -> float:
-        if self.limit.metric == "mean":
-            return times.sum_us / times.total / 1e6
-        if percent := self.limit.percent:
-            return times.percentile_us(percent) / 1e6
-        return (times.max_us if self.limit.metric == "max" else times.min_us) / 1e6
+        return self.limit.statistic.of_times(times)
 
 
 def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None = None) -> float | None:
@@ -213,16 +215,25 @@ def measure(store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], loa
     return samples.figure() if samples else None
 
 
-def metric_figure(values: Values, figure: str, length_s: float, *, is_upper_limit: bool) -> float | None:
-    """Return a figure of a metric or group that was measured for `length_s`; None without values."""
-    count = values.complete.count
-    if figure == "rate":
-        return count / length_s if length_s > 0 else None
-    if figure in TOTALS:
-        return count if figure == "count" else values.complete.sum
-    if figure in RATIOS:
-        return values.failed / (count + values.failed) if count or values.failed else None
-    return values.figure(percent_of(figure) or figure, is_upper_limit=is_upper_limit)
+def metric_figure(values: Values, statistic: Statistic, length_s: float, *, is_upper_limit: bool) -> float | None:
+    """Return a figure of a metric or group that was measured for `length_s`; None without values.
+
+    For an upper limit on a level, the incomplete blocks that took longer than the figure count too. So a timeout or a
+    hang raises it, and a quick failure does not lower it.
+    """
+    complete = values.complete
+    if statistic.is_rate:
+        return statistic.of_values(complete) / length_s if length_s > 0 else None
+    if statistic.is_total:
+        return statistic.of_values(complete)
+    if statistic.counts_failures:
+        return values.failed / ended if (ended := complete.count + values.failed) else None
+    if not (statistic.is_of_distribution and complete.count):
+        return None
+    found = statistic.of_values(complete)
+    if is_upper_limit and statistic.is_ordered and (slower := values.incomplete.above(found)).count:
+        return statistic.of_values(Distribution.merged([complete.pack(), slower.pack()]))
+    return found
 
 
 def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | None) -> Iterator[Stretch]:
@@ -232,6 +243,7 @@ def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | No
     possible, so every request is in one. A rate gets none: over part of a second it depends on the users' rhythm.
     """
     window_s = limit.window_s or 0
+    needs_whole_seconds = limit.statistic.is_rate or (limit.statistic.is_total and not limit.is_upper)
     for start, end in stretches:
         first, last = start, end
         if load is not None:
@@ -242,14 +254,14 @@ def _sliding_windows(stretches: Sequence[Stretch], limit: Limit, load: Span | No
             continue
         for at in range(first, last - window_s + 1):
             yield at, at + window_s
-        if load is not None and limit.metric != "rate" and (limit.is_upper or limit.metric not in TOTALS):
+        if load is not None and not needs_whole_seconds:
             yield start, first + window_s - min(1, round(load.overlap_s(start, first)))
             yield last - window_s + min(1, round(load.overlap_s(last, end))), end
 
 
 def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
     """Return why a limit does not fit what its name turned out to be in this run, with a remedy; None if it fits."""
-    if limit.operation is None or limit.metric == MEMORY:
+    if limit.operation is None or limit.statistic.is_of_service:
         return None
     if selection := selection_of(store, limit.operation):
         return _why_unfit(selection, limit)
@@ -257,10 +269,12 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
         is_request = bool(find_request(store, limit.operation) or selector_of(store, limit.operation))
         if is_request and (why := why_not_for_requests(limit)):
             return why
+        if is_each(store, limit):
+            return _why_not_for_each(limit)
         return None if is_request else why_ambiguous(request_names(store), limit.operation)
-    if (why := why_unusable(store, limit.operation, info, limit.metric)) or limit.metric in NOT_TIMES:
+    if (why := why_unusable(store, limit.operation, info, limit.statistic)) or not limit.statistic.can_be_time:
         return why or _why_rate_is_ambiguous(limit, info)
-    if limit.metric == "mean" and info.has_booleans and limit.unit in (None, "%"):
+    if limit.statistic.is_average and info.has_booleans and limit.unit in (None, "%"):
         return _why_no_share(limit, info)
     if info.is_time and limit.unit not in UNITS_S:
         return Message(
@@ -275,6 +289,13 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
     return None
 
 
+def _why_not_for_each(limit: Limit) -> Message | None:
+    """A limit on `*` must also hold for all requests together, whose spread exceeds that of any name."""
+    if not limit.statistic.is_unordered:
+        return None
+    return Message(f"{limit.metric} cannot be limited with {{*}}", "write a limit for each name")
+
+
 def _why_unfit(selection: Selection, limit: Limit) -> Message | None:
     return why_not_for_requests(limit) or selection.why_unanswerable(limit)
 
@@ -283,9 +304,11 @@ def why_not_for_requests(limit: Limit) -> Message | None:
     """Return why only a metric can have this limit; None if requests and tasks can too."""
     if limit.value < 0:
         return Message("a response time is never negative")
-    if limit.metric == "mean" and limit.unit == "%":
+    if limit.statistic.is_average and limit.unit == "%":
         return Message("only a Metric of booleans has a mean in per cent", "give a time its unit, such as 100ms")
-    return Message("only a Metric has a sum; count gives the number of requests") if limit.metric == "sum" else None
+    if limit.statistic.needs_metric:
+        return Message(f"only a Metric has a {limit.metric}; count gives the number of requests")
+    return None
 
 
 def _why_no_share(limit: Limit, info: MetricInfo) -> Message | None:
@@ -299,7 +322,7 @@ def _why_no_share(limit: Limit, info: MetricInfo) -> Message | None:
 
 def _why_rate_is_ambiguous(limit: Limit, info: MetricInfo) -> Message | None:
     """Ask for a unit if the limit could mean the share of ones among zeros and ones, as `rate` does in k6."""
-    if limit.metric != "rate" or limit.unit is not None or limit.value > 1 or info.is_time:
+    if not limit.statistic.is_rate or limit.unit is not None or limit.value > 1 or info.is_time:
         return None
     values = info.totals[COMPLETE].distribution()
     if not info.has_booleans:

@@ -84,7 +84,7 @@ def _could_miss(window: Samples, waits: Sequence[_Wait], tolerated_s: Callable[[
     """Each wait is one more sample. For a percentile it is also weighed by its length, as a request that hangs is."""
     limit, times = window.limit, window.times
     count, sum_s = sum(wait.users for wait in waits), sum(wait.users * wait.length_s for wait in waits)
-    if limit.metric == "mean":
+    if limit.statistic.is_average:
         return not limit.holds((times.sum_us / US_PER_S + sum_s) / (times.total + count))
-    slow, allowed = times.above(limit.value * US_PER_S).total, 1 - (limit.percent or 100.0) / 100
+    slow, allowed = times.above(limit.value * US_PER_S).total, limit.statistic.ignored_share
     return slow + count > allowed * (times.total + count) or sum_s > tolerated_s(window.length_s)

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from swarmproof.judge.limit_language.limits import MEMORY, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import Kind, Selector, names_task, parse_selector
 
 
@@ -21,7 +21,7 @@ class Selectable:
         """Return why one of the limits can match nothing, or "". `chosen` are the classes that run; by default all."""
         running = [name for name in self.tasks if not chosen or name in chosen]
         for limit in limits:
-            selector = None if limit.metric == MEMORY else parse_selector(limit.operation)
+            selector = None if limit.statistic.is_of_service else parse_selector(limit.operation)
             if selector is None or selector.kind in (Kind.EACH, *self.in_names) or self._matches(selector, running):
                 continue
             return f"the threshold {limit.left} can match nothing: {self._why_unmatched(selector, running)}"

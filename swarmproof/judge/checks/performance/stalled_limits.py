@@ -14,7 +14,7 @@ from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME, LatenessDiscount, includes_reading
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.limit_language.limits import RATIOS, Limit, Stretch
+from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS, StallDiscount, backlog_seconds, possible_timeouts
 from swarmproof.records.measurements.evidence import CallFailure
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, merge
@@ -60,7 +60,7 @@ class _BestRatio(Samples):
         timeouts = self.within(*((start - 1, end + 1) for start, end in self.stretches)).total_of(self.timeouts)
         if self.info:
             failed = self.values.failed
-        elif self.limit.metric == "fail_ratio":  # refused calls fall in proportion: failures opened their breaker
+        elif self.limit.statistic.counts_failures:  # refused calls fall in proportion: failures opened their breaker
             failed = self.outcomes[1] + sum(map(self.total_of, (self.raised, self.refusals, self.failed_pushes)))
         else:
             failed = self.outcomes[2]
@@ -88,14 +88,30 @@ class _BestThroughput(Samples):
         return figure * length_s / (length_s + owed_s)
 
 
+@dataclass(frozen=True)
+class _BestSpread(Samples):
+    """A figure that lower times need not lower, moved towards its limit by as much as the delays can account for."""
+
+    delay_s: float = field(kw_only=True)
+
+    def window_figure(self) -> float | None:
+        if (figure := super().window_figure()) is None:
+            return None
+        shift_s = self.delay_s * self.limit.statistic.most_shift
+        return max(figure - shift_s, 0.0) if self.limit.is_upper else figure + shift_s
+
+
 def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | None:
     """Return the samples as they might have been at best; None if the delays cannot have made their figure worse."""
     store, limit, info = samples.store, samples.limit, samples.info
     shared = {column.name: getattr(samples, column.name) for column in fields(Samples)}
+    if limit.statistic.is_unordered:
+        delay_s = _most_delay_s(samples, delays)
+        return _BestSpread(**shared, delay_s=delay_s) if delay_s else None
     on_time_in = _on_time(samples) if Delays.LATENESS in delays else None
     if not (Delays.STALLS in delays and (stalls := store.evidence.stalls)):
         return _BestTimes(**shared | {"info": None}, times_in=on_time_in) if on_time_in else None
-    if limit.metric in RATIOS:
+    if limit.statistic.is_ratio:
         timeouts = possible_timeouts(store.viewed if samples.task else store, samples.request)
         raised = store.evidence.raised_calls(CallFailure.TIMEOUT) if samples.raised else {}
         timeouts.update({at_s: count for at_s, count in raised.items() if stalls.long(at_s, at_s + 1)})
@@ -108,6 +124,18 @@ def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | N
     recent = stalls.within(since_s, math.inf)
     discount = StallDiscount(store, recent, partial(_times_in, samples), samples.stretches, on_time_in)
     return _BestTimes(**shared | {"info": None}, times_in=discount.times)
+
+
+def _most_delay_s(samples: Samples, delays: Delays) -> float:
+    """Return the most that these delays can have added to one of the times."""
+    store, info = samples.store, samples.info
+    if not samples.stretches or (info and not info.is_time):
+        return 0.0
+    delay_s = LatenessDiscount(store).most_us() / US_PER_S if Delays.LATENESS in delays else 0.0
+    if Delays.STALLS in delays:
+        starts, ends = zip(*samples.stretches, strict=True)
+        delay_s += store.evidence.stalls.total_s(min(starts) - _LOOK_BACK_S, max(ends))
+    return delay_s
 
 
 def _on_time(samples: Samples) -> Callable[[int, int], Histogram] | None:
@@ -163,7 +191,8 @@ def _met_without(
     """Return the figure without these delays if that keeps the limit, and otherwise None."""
     store, limit = samples.store, samples.limit
     is_only_late = not (Delays.STALLS in delays and store.evidence.stalls)
-    if is_only_late and not limit.holds(measured - LatenessDiscount(store).most_us() / US_PER_S):
+    has_simple_bound = is_only_late and not limit.statistic.is_unordered
+    if has_simple_bound and not limit.holds(measured - LatenessDiscount(store).most_us() / US_PER_S):
         return None  # this saves a pass over every second
     best = figure(estimate) if (estimate := without_delays(samples, delays)) else None
     return best if best is not None and limit.holds(best) else None

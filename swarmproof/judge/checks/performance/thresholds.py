@@ -31,7 +31,7 @@ from swarmproof.judge.finding import Finding, summarize
 from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import limits, selectors
-from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING, MEMORY, RECOVERY, Limit, Result, Stretch
+from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING, Limit, Result, Stretch
 from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Examined, lasting, plural
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import joined, periods_of, touched_seconds
@@ -75,8 +75,8 @@ def assess(case: "Case") -> Assessment:
                 step = _step_for_slow_requests(store, load, limit, result)
                 result = result._replace(message=replace(result.message, next_step=step, details=result.message.text))
             results.append((f"{left.strip()} {right}", result))
-            of_recovery += [result] if limit.metric == RECOVERY else []
-            notes.append("" if limit.metric == MEMORY else names.name_note(store, limit.operation))
+            of_recovery += [result] if limit.statistic.is_of_outages else []
+            notes.append("" if limit.statistic.is_of_service else names.name_note(store, limit.operation))
             if why := result.weakness:
                 weak.append(Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}"))
     if code := load.chosen_exit_code:
@@ -123,7 +123,7 @@ def _with_missing_failover(case: "Case", finding: Finding) -> Finding:
 
 
 def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:
-    awaits_fault = limit.phase or (limit.metric == RECOVERY and (case.faults or case.info.planned_faults))
+    awaits_fault = limit.phase or (limit.statistic.is_of_outages and (case.faults or case.info.planned_faults))
     return bool(awaits_fault and case.info.interrupted) and not any(fault.chosen for fault in case.faults)
 
 
@@ -150,7 +150,7 @@ def _on_requests(case: "Case") -> list[Limit]:
 def _failure_limits(case: "Case") -> list[Limit]:
     found: list[Limit] = []
     for limit in limits.stored_limits(case.info.all_thresholds):
-        if isinstance(limit, Limit) and limit.metric == "fail_ratio" and limit.phase is None:
+        if isinstance(limit, Limit) and limit.statistic.counts_failures and limit.phase is None:
             found += limits_by_class(case, limit).values() if limit.is_without_faults else [limit]
     return found
 
@@ -173,11 +173,11 @@ def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, s
 
 
 def _result_of(case: "Case", limit: Limit) -> Result:
-    if limit.metric == MEMORY:
+    if limit.statistic.is_of_service:
         return evaluate_memory(case, limit)
     if limit.is_without_faults:
         return result_without_faults(case, limit, partial(_result_of, case))
-    if limit.metric == RECOVERY:
+    if limit.statistic.is_of_outages:
         from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery  # a load does not need it
 
         return evaluate_recovery(case, limit, _names_of(case, filter(_can_be_missed, _on_requests(case))))
@@ -204,7 +204,7 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
         return Result.unknown(limit, why)
     if samples and names.is_last_word(store, name) and samples.request != names.find_request(whole, name):
         samples = None  # it may mean something that occurred only in the warm-up
-    if samples and limit.metric in ("rate", *limits.TOTALS) and not (limit.is_upper and limit.window_s):
+    if samples and limit.statistic.is_amount and not (limit.is_upper and limit.window_s):
         requests = [samples.request] if samples.request else []
         senders = whole.of_class(samples.user_class) if samples.user_class else None
         planned = PlannedWork(case.info.load, senders) if senders else work_of_run()
@@ -228,7 +228,7 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
         return Result(None, False, Message(text, names.remedy_for_unmeasured(whole, name), details=text))
     text = limit.show(measured, whole) + remarks
     if not limit.holds(measured):
-        is_of_failures = limit.metric in limits.RATIOS and limit.is_upper and measured > 0 and not samples.info
+        is_of_failures = limit.statistic.is_ratio and limit.is_upper and measured > 0 and not samples.info
         step = _step_for_failures(case, samples, measured) if is_of_failures else ""
         if not step and (samples.info is None or samples.info.kind in (GROUP, *BUILT_IN)):
             step = limit.explain_direction(measured)
@@ -244,7 +244,7 @@ def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], lim
 
 def _step_for_slow_requests(store: LatencyStore, load: LoadInfo, limit: Limit, result: Result) -> str:
     """Name the request to look at; "" unless the limit is on the response times of requests."""
-    if not limit.bounds_waits or (limit.operation and names.find_metric(store, limit.operation)):
+    if not limit.accepts_times or (limit.operation and names.find_metric(store, limit.operation)):
         return ""
     if was_bottleneck(load):
         return "measure again when the load generator keeps up, because these times include its delay"
@@ -277,7 +277,7 @@ def _step_for_failures(case: "Case", samples: Samples, share: float) -> str:
 def _unreported_wait_s(case: "Case", samples: Samples) -> float:
     """For `max`: how long users were blocked, if their requests ceased then. Other waits may be for a push."""
     limit, blocked_s = samples.limit, case.latency.evidence.longest_blocked_s if case.latency else 0.0
-    if not blocked_s or limit.metric != "max" or limit.phase or samples.info or samples.selection:
+    if not blocked_s or not limit.statistic.is_greatest or limit.phase or samples.info or samples.selection:
         return 0.0
     silent = {incident.name for incident in case.outages.incidents if incident.has_blocked_users}
     return blocked_s if silent and (not samples.request or silent == {samples.request}) else 0.0
@@ -299,7 +299,8 @@ def _measure(faults: Sequence[FaultRecord], samples: Samples) -> float | None:
 def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
     """Say what a figure includes or leaves out, where its name does not."""
     limit, span = samples.limit, samples.load
-    if span and limit.metric == "rate" and (paused_s := round(sum(span.paused_s(*part) for part in samples.stretches))):
+    pauses_s = [span.paused_s(*part) for part in samples.stretches] if span and limit.statistic.is_rate else []
+    if paused_s := round(sum(pauses_s)):
         yield f"leaving out {paused_s} s of planned silence"
     if samples.info:
         values = samples.values
@@ -310,14 +311,14 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
     if samples.selection and samples.task:
         if empty := samples.selection.empty_runs:
             yield f"leaving out {plural(empty, 'run')} that sent no request"
-        if limit.metric == "fail_ratio" and samples.outcomes[1] and not (limit.window_s or limit.phase):
+        if limit.statistic.counts_failures and samples.outcomes[1] and not (limit.window_s or limit.phase):
             yield f"{samples.outcomes[1]} of {plural(sum(samples.outcomes), 'run')} failed"
         return
-    if limit.metric not in ("rate", "count") and (untimed := samples.untimed):
+    if not limit.statistic.counts_samples and (untimed := samples.untimed):
         yield f"leaving out {plural(untimed, 'event')} without a response time"
-    if limit.metric == "fail_ratio" and (refused := samples.total_of(samples.refusals)):
+    if limit.statistic.counts_failures and (refused := samples.total_of(samples.refusals)):
         yield f"including {plural(refused, 'failed connection attempt')} after which none succeeded"
-    if limit.metric == "fail_ratio" and (calls := samples.refused_calls):
+    if limit.statistic.counts_failures and (calls := samples.refused_calls):
         yield f"including {plural(calls, 'call')} that the circuit breaker refused"
     if raised := samples.total_of(samples.raised):
         yield f"including {plural(raised, 'unreported call')} that raised an exception"
@@ -327,7 +328,7 @@ def _remarks(samples: Samples, measured: float | None) -> Iterator[str]:
         yield f"leaving out {plural(sends, 'send')} without a reply"
     if intervals := samples.intervals:
         yield f"leaving out {plural(intervals, 'interval')} between pushes"
-    excluded = 0 if limit.metric == "max" else 1 - (limit.percent or 99.0) / 100
+    excluded = 0 if limit.statistic.is_greatest else limit.statistic.unsampled_share
     is_kept = limit.bounds_waits and measured is not None and limit.holds(measured)
     if is_kept and (failed := sum(samples.outcomes[1:])) > excluded * sum(samples.outcomes):
         yield f"only a lower bound if a timeout ended any of {plural(failed, 'failed request')}"

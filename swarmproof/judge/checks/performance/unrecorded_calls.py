@@ -19,7 +19,7 @@ def why_raised_calls_may_miss(samples: Samples) -> Message | None:
     account = evidence.load.classes.get(samples.user_class)
     if samples.task or (account and not account.raised_calls and evidence.custom.isdisjoint(account.requests)):
         return None  # a call that raises is part of its task's outcome and time
-    if limit.metric == "fail_ratio" and (evidence.custom or account):
+    if limit.statistic.counts_failures and (evidence.custom or account):
         # The figure of all requests already includes the unreported calls, as does that of the only class with any.
         missing = evidence.raised_calls(CallFailure.POSSIBLY_COUNTED, *(() if samples.raised else UNREPORTED))
         possible = evidence.raised_calls(CallFailure.POSSIBLE)
@@ -30,7 +30,7 @@ def why_raised_calls_may_miss(samples: Samples) -> Message | None:
                 calls = plural(further + doubtful, "call")
                 return Message(f"its failures may lack {calls} that raised an exception", _REPORT_THEM)
     if limit.bounds_waits and (timeouts := evidence.raised_calls(CallFailure.TIMEOUT)):
-        allowed = 1 - (limit.percent or 100.0) / 100
+        allowed = limit.statistic.ignored_share
         for window in samples.windows():
             count, times = window.total_of(timeouts), window.times
             if count and times.above(limit.value * 1e6).total + count > allowed * (times.total + count):
@@ -45,7 +45,7 @@ def why_refused_calls_may_miss(samples: Samples) -> Message | None:
         return None
     for window in samples.windows():
         count = sum(refused.count(UNNAMED, *stretch) for stretch in window.stretches) if window.request else 0
-        if samples.limit.metric != "fail_ratio":  # which includes them
+        if not samples.limit.statistic.counts_failures:  # which includes them
             count += window.refused_calls
         if count and _could_miss(window, count):
             return Message(
@@ -64,15 +64,15 @@ def _could_miss(window: Samples, count: int) -> bool:
         else:
             total, slow = window.values.complete.count, window.values.complete.above(limit.value).count
             count = min(count, window.values.failed) if info.kind == GROUP else count * info.is_time
-        return count > 0 and slow + count > (1 - (limit.percent or 100.0) / 100) * (total + count)
-    if info or limit.is_of_distribution:
+        return count > 0 and slow + count > limit.statistic.ignored_share * (total + count)
+    if info or not (limit.statistic.is_ratio or limit.statistic.counts_samples):
         return False
     calls = sum(window.outcomes) + count
-    if limit.metric == "fail_ratio":
+    if limit.statistic.counts_failures:
         return not limit.holds(window.fail_ratio(count) or 0.0)
-    if limit.metric == "unknown_ratio":
+    if limit.statistic.is_ratio:
         return not limit.holds((window.outcomes[2] + count) / (calls - window.untimed))
-    return not limit.holds(calls / window.length_s if limit.metric == "rate" and window.length_s else calls)
+    return not limit.holds(calls / window.length_s if limit.statistic.is_rate and window.length_s else calls)
 
 
 def why_no_reply_was_timed(samples: Samples) -> Message | None:

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
 from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX, why_merged
-from swarmproof.judge.limit_language.limits import MEMORY, NOT_TIMES, TOTALS, Limit, limit_table, read_limit
+from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit
 from swarmproof.judge.limit_language.selectors import Kind, parse_selector
 from swarmproof.judge.observations.tolerances import parse_tolerance
 from swarmproof.load.startup.plan_options import key_of
@@ -68,7 +68,7 @@ class Goal:
 
     @property
     def latency_limits(self) -> list[Limit]:
-        return [one for one in self.limits if not one.metric.endswith("_ratio") and not _is_on_a_number(one)]
+        return [one for one in self.limits if not one.statistic.is_ratio and not _is_on_a_number(one)]
 
     @property
     def latency_limit(self) -> Limit | None:
@@ -83,7 +83,7 @@ class Goal:
     @property
     def failure_limit(self) -> Limit:
         """The limit on failed and unanswered requests together, of the names without a limit of their own."""
-        general = [one for one in self.limits if one.metric.endswith("_ratio") and one.operation is None]
+        general = [one for one in self.limits if one.statistic.is_ratio and one.operation is None]
         return max(general, key=lambda one: one.value, default=DEFAULT_FAILURES)
 
 
@@ -167,7 +167,7 @@ def _why_unscalable(group: LoadGroup) -> str:
 
 def _is_on_a_number(limit: Limit) -> bool:
     """Whether the limit can only be meant for a metric that is not a time, such as `mean{tokens per second} > 20`."""
-    if limit.operation is None or limit.unit is not None or limit.metric.endswith(("rate", "_ratio")):
+    if limit.operation is None or limit.unit is not None or limit.statistic.is_rate or limit.statistic.is_ratio:
         return False
     return not limit.is_upper or limit.operation.startswith(METRIC_PREFIX)
 
@@ -176,14 +176,17 @@ def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tupl
     typed = [read_limit(left, right) for left, right in typed_limits(given)]
     limits, notes = [], []
     for limit in dict.fromkeys([*of_plan, *typed]):
-        is_number = _is_on_a_number(limit)
-        if limit.unit is None and limit.value >= 1 and not (is_number or limit.metric in (*NOT_TIMES, *TOTALS)):
+        is_number, statistic = _is_on_a_number(limit), limit.statistic
+        is_time = statistic.can_be_time and not (is_number or statistic.is_amount)
+        if is_time and limit.unit is None and limit.value >= 1:
             hint = f"; for a metric, write {{{METRIC_PREFIX}{limit.operation}}}" if limit.operation else ""
             if limit in typed:
                 raise PlanError(f"--threshold '{limit}' needs a unit: {limit.value:g}ms or {limit.value:g}s{hint}")
             notes.append(f"the plan's threshold '{limit}' has no unit, so it allows {limit.value:g} seconds{hint}")
         depends_on_faults = limit.needs_a_fault or limit.is_without_faults
-        if not depends_on_faults and limit.metric not in ("rate", *TOTALS, MEMORY) and (limit.is_upper or is_number):
+        # A step's size and its outcome come from the number of samples that are beyond the limit.
+        has_bad_samples = statistic.is_ratio or statistic.is_ordered
+        if has_bad_samples and not depends_on_faults and (limit.is_upper or is_number):
             if merged := why_merged(limit.operation):
                 raise PlanError(f"the threshold '{limit}' can never pass: {merged.text}")
             limits.append(limit)

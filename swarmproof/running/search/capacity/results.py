@@ -85,7 +85,7 @@ class Result:
 
     def _limit_names(self) -> list[str]:
         goal = self._goal
-        covers_all = any(one.metric == "fail_ratio" and one.operation == Kind.EACH for one in goal.limits)
+        covers_all = any(one.statistic.counts_failures and one.operation == Kind.EACH for one in goal.limits)
         return list(dict.fromkeys(map(name_of, goal.limits if covers_all else (*goal.limits, goal.failure_limit))))
 
     def _exit_code(self) -> int:

@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
-from swarmproof.judge.limit_language.limits import RATIOS, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import expanded
+from swarmproof.judge.limit_language.statistics import LEAST_BEYOND, least_samples
 from swarmproof.report.comparison.each_name import MOST_UNCOMPARED
-from swarmproof.report.comparison.variation import LEAST_BEYOND, least_samples
 from swarmproof.running.search.capacity.goal import DEFAULT_FAILURES, Goal
 from swarmproof.running.search.capacity.window import SHORTFALL, Breach, Window, name_of
 
@@ -78,10 +78,12 @@ def _of_miss(window: Window, limit: Limit) -> SampleSize | None:
 
 
 def _allowed_share(limit: Limit) -> float:
-    """The share of the samples that may be beyond the limit. A mean is treated like the median."""
-    if limit.metric in RATIOS:
+    """The share of the samples that may be beyond the limit. Errors: ValueError if `combine_limits` refuses it."""
+    if limit.statistic.is_ratio:
         return limit.value
-    below = (limit.percent or {"min": 0, "mean": 50, "max": 100}[limit.metric]) / 100
+    if (percent := limit.statistic.rank_percent) is None:
+        raise ValueError(f"'{limit}' cannot limit the load")
+    below = percent / 100
     return 1 - below if limit.is_upper else below
 
 
@@ -98,11 +100,11 @@ def _counts(window: Window, limit: Limit) -> tuple[int, int]:
     if samples is None:
         return 0, 0
     if not samples.info:
-        if limit.metric in RATIOS:
+        if limit.statistic.is_ratio:
             refused = samples.total_of(samples.refusals) + (0 if samples.task else samples.refused_calls)
             return sum(samples.outcomes) + refused, sum(samples.outcomes[1:]) + refused
         total, above = samples.times.total, samples.times.above(limit.value * 1e6).total
-    elif limit.metric in RATIOS:
+    elif limit.statistic.is_ratio:
         return samples.values.complete.count + samples.values.failed, samples.values.failed
     else:
         complete, slow = samples.values.complete, samples.values.incomplete.above(limit.value).count

@@ -15,6 +15,7 @@ from swarmproof.judge.checks.performance.measuring import Samples, why_inapplica
 from swarmproof.judge.checks.performance.stalled_limits import Delays, is_excused
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import expanded
+from swarmproof.judge.limit_language.statistics import MIN
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.run_info import Machine
@@ -158,11 +159,11 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     step.doubt = step.doubt or _why_samples_are_doubtful(step, goal, window)
     step.doubt = step.doubt or _why_redirects_matter(step, goal, window, contents)
     step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
-    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.metric == "fail_ratio")}
+    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.statistic.counts_failures)}
     failures = sorted(contents.failures, key=lambda one: one.operation in expected)
     step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
     whole = Window(store, math.floor(span.begin_s), window.end, window.until)
-    quickest = ((one, whole.measure(replace(one, metric="min", window_s=None))) for one in goal.latency_limits)
+    quickest = ((one, whole.measure(replace(one, metric=MIN.name, window_s=None))) for one in goal.latency_limits)
     step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
     services = ResourceReader(contents.run, start * 10**9).read(contents.latency.end_ns)
     step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}

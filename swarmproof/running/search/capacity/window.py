@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
 from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
-from swarmproof.judge.limit_language.limits import RATIOS, Limit
+from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import Kind, expanded, selector_of, store_for
 from swarmproof.records.measurements.evidence import TASKS_STARTED
 from swarmproof.records.measurements.histogram import Histogram, merge
@@ -161,7 +161,7 @@ class Window:
         """
         by_name: dict[str, list[Limit]] = {}
         by_class: dict[str, list[Limit]] = {}
-        ratios = [limit for limit in goal.limits if limit.metric in RATIOS]
+        ratios = [limit for limit in goal.limits if limit.statistic.is_ratio]
         for limit in ratios:
             if (selector := selector_of(self.store, limit.operation)) and selector.kind is Kind.CLASS:
                 by_class.setdefault(selector.name, []).append(limit)
@@ -198,7 +198,7 @@ def _failures(counts: tuple[int, int, int], limits: Sequence[Limit], what: str) 
     loosest = max(limits, key=lambda one: one.value, default=DEFAULT_FAILURES)
     if not loosest.holds(ratio := (failed + unknown) / total):
         yield Breach(name_of(loosest), f"{ratio:.1%} of {what} failed or were not answered")
-    elif all(one.metric != "fail_ratio" for one in limits) and not DEFAULT_FAILURES.holds(failed / total):
+    elif not any(one.statistic.counts_failures for one in limits) and not DEFAULT_FAILURES.holds(failed / total):
         yield Breach(name_of(DEFAULT_FAILURES), f"{failed / total:.1%} of {what} failed")
 
 
