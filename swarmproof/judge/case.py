@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,6 +14,7 @@ import numpy as np
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.claims import KEYS, LINEARIZABLE, AnyClaim, Claim, claim_in, stated_in
+from swarmproof.judge.data.backlogs import Backlog
 from swarmproof.judge.data.lost_writes import lost_writes
 from swarmproof.judge.data.older_data import older_data
 from swarmproof.judge.data.shared_keys import SharedKeys, shared_keys
@@ -57,7 +59,7 @@ from swarmproof.records.storage.file_list import record_files
 from swarmproof.records.storage.formats import OBSERVATIONS_FORMAT, check_run_formats
 from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun, salvaging
-from swarmproof.records.workloads import is_declared
+from swarmproof.records.workloads import installed, is_declared
 
 
 def clock_errors_ns(run: RunDirectory) -> dict[str, int]:
@@ -296,6 +298,25 @@ class Case:
     def unplanned_outages(self) -> list[Incident]:
         """The outages and silences that are no part of `impacts`."""
         return self.outages.unplanned
+
+    def ledgers(self) -> dict[str, Any]:
+        """Return the packed records of each ledger."""
+        if LEDGER in self.events.others:
+            return dict(resolve_name(str(installed()[LEDGER].pack))(self.events.others[LEDGER]))
+        return dict(self.events.packed) if self.events.packed_workload == LEDGER else {}
+
+    @cached_property
+    def backlogs(self) -> dict[str, Backlog]:
+        """The followers whose delay was measured around a fault. A reader in doubt, as of one page, shows none."""
+        faults = [FaultPeriod.of(fault) for fault in self.faults_and_spikes if fault.took_effect]
+        if not faults:
+            return {}
+        found = {
+            name: Backlog(ledger.read.how.delays, ledger.read.how.allowed_s, self.info, faults)
+            for name, ledger in self.ledgers().items()
+            if ledger.read and not ledger.problem
+        }
+        return {name: backlog for name, backlog in found.items() if backlog.is_measured}
 
     @cached_property
     def read_back(self) -> ReadBack:

@@ -1,5 +1,6 @@
 """The released time models still answer as they did, although they are views of the one timeline now."""
 
+from dataclasses import replace
 from importlib import import_module
 
 import numpy as np
@@ -7,7 +8,7 @@ import pytest
 
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.outages import costs
-from swarmproof.judge.outages.impact import impacts_of
+from swarmproof.judge.outages.impact import Impact, Outage, State, impacts_of
 from swarmproof.load.web.live_run import Live
 from tests.judge.outages import test_exact_figures as history
 from tests.judge.outages import test_whole_seconds as seconds
@@ -58,3 +59,16 @@ def test_timeline_exact_and_liveness() -> None:
     assert import_module("swarmproof.judge.checks.ledger_liveness").unrecovered_ledgers(case, [impact]) == []
     live = Live(extension_of(None, "stopped", store=case.latency))
     assert sum(second.failed for second in live.seconds()) == load.failed
+
+
+@pytest.mark.parametrize("state", State)
+def test_an_outage_takes_the_released_fields(state: State) -> None:
+    outage = Outage(state, 3, [(1.0, 2.5)], True, False, [(1.0, 2.5)], reason="failed twice", chance=0.5)
+    for found in (outage, replace(outage, timed_out_s=1)):
+        assert (found.state, found.failed, found.is_exact, found.has_ended) == (state, 3, True, False)
+        assert (found.longest_s, found.reason, found.chance, found.has_ceased) == (1.5, "failed twice", 0.5, False)
+    assert Impact(kill(), 0, 9, 2.0, {"GET /": outage}).unrecovered == ["GET /"]
+    changed = replace(Outage(state=state, failed=0, periods=[]), state=State.FAILS)
+    assert (changed.is_late, changed.reason) == (True, "")
+    changed.has_ended = False
+    assert not changed.is_late

@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.impact import Impact
 from swarmproof.judge.traffic.idle_pods import doubts
 from swarmproof.records.run.faults import FaultRecord
@@ -11,7 +11,7 @@ from swarmproof.records.run.run_info import MemberInfo, TargetInfo
 
 def impact(chosen: str, *, has_outage: bool = False) -> Impact:
     fault = FaultRecord(1, "pause", chosen, chosen, requested_ns=1, healed_ns=2, took_effect=True)
-    return Impact(fault, 0, 9, 2.0, {"GET /": Outage(State.WORKS, 0, [(1.0, 2.0)] if has_outage else [])})
+    return Impact(fault, 0, 9, 2.0, {"GET /": Outage(periods=[(1.0, 2.0)] if has_outage else [])})
 
 
 @pytest.mark.parametrize(

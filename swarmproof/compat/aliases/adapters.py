@@ -4,6 +4,8 @@ They import when called: Locust, which some of them need, patches the process th
 """
 
 import json
+from enum import Enum
+from operator import attrgetter
 from typing import Any
 
 context_from_text: Any = classmethod(lambda cls, text: cls.from_json(json.loads(text)))
@@ -139,3 +141,50 @@ def _ends_by_restart(candidate: Any) -> bool:
 
 
 ends_by_restart = property(_ends_by_restart)
+
+
+def keep_outage_fields(cls: Any) -> None:
+    """An `Outage` derives its state from facts now. A program can still give it the released fields, and set them."""
+    create = cls.__init__
+    derived = {
+        **{name: attrgetter(f"decision.{name}") for name in ("state", "has_ended")},
+        **{name: attrgetter(f"facts.{name}") for name in _OUTAGE_FACTS},
+        "chance": lambda outage: outage.facts.chance if outage.decision.state.name == "FAILS" else 0.0,
+        "reason": lambda outage: _released_outages().doubt_in_words(outage.facts),
+    }
+
+    def initialize(outage: Any, *values: Any, **named: Any) -> None:
+        if "state" in named or (values and isinstance(values[0], Enum)):
+            values, named = (), dict(zip(_OUTAGE_FIELDS, values, strict=False), **named)
+        stated = {name: named.pop(name) for name in derived if name in named}
+        create(outage, *values, **named)
+        for name, value in stated.items():
+            setattr(outage, name, value)
+
+    def statable(name: str) -> property:
+        def read(outage: Any) -> Any:
+            stated = getattr(outage.facts, "stated", ())
+            return stated[name] if name in stated else derived[name](outage)
+
+        def state(outage: Any, value: Any) -> None:
+            outage.facts = _released_outages().with_stated(outage.facts, name, value)
+
+        return property(read, state)
+
+    cls.__init__ = initialize
+    for name in derived:
+        setattr(cls, name, statable(name))
+
+
+_OUTAGE_FACTS = ("has_ceased", "script_cause", "may_be_idle", "has_stall_at_deadline", "has_planned_silence")
+_OUTAGE_FIELDS = (
+    *("state", "failed", "periods", "is_exact", "has_ended", "downtime", "has_resumed", "has_ceased", "stuck_since_s"),
+    *("reason", "script_cause", "incidents", "chance", "timed_out_s"),
+    *("may_be_idle", "has_stall_at_deadline", "has_planned_silence"),
+)
+
+
+def _released_outages() -> Any:
+    from swarmproof.compat.aliases import outages
+
+    return outages

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, fields
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -17,6 +17,7 @@ from swarmproof.judge.outages import costs, detection, figures, impact, periods,
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, MIN_G, MIN_SHARE, Counts, tolerated_share
+from swarmproof.judge.outages.decision.facts import Facts
 from swarmproof.judge.outages.figures import (
     AROUND_S,
     BACK_FACTOR,
@@ -267,3 +268,23 @@ class Second:
 def unrecovered_ledgers(case: Case, impacts: Sequence[detection.Impact]) -> list[str]:
     """Return the names of `open_ledgers`."""
     return [name for name, _ in open_ledgers(case, impacts)]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _StatedFacts(Facts):
+    """Those of an `Outage` to which a program has given released fields. They are here so that copies keep them."""
+
+    stated: Mapping[str, Any] = field(default_factory=dict)
+
+
+def with_stated(facts: Facts, name: str, value: Any) -> Facts:
+    known = {one.name: getattr(facts, one.name) for one in fields(facts)}
+    return _StatedFacts(**known | {"stated": {**known.get("stated", {}), name: value}})
+
+
+def doubt_in_words(facts: Facts) -> str:
+    """Return the released `Outage.reason`."""
+    if facts.doubts and not facts.failed_lingering:
+        return facts.doubts[-1].sign_text
+    count = facts.failed_lingering or facts.failed_late
+    return f"failed in {count} of its requests past the recovery deadline" if count else ""

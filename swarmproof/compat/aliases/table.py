@@ -336,6 +336,7 @@ METHODS: Final[dict[str, dict[str, Renamed]]] = {
 ADAPTED: Final[dict[str, Renamed]] = {
     "workloads.ledger.recording.blocks": {"Scope": "compat.aliases.ledger_attempts:keep_scope_methods"},
     "faults.fault": {"Fault": "compat.aliases.faults:keep_released_interface"},
+    "judge.outages.detection": {"Outage": "compat.aliases.adapters:keep_outage_fields"},
 }
 
 #: Members of a class that subclasses define.

@@ -10,18 +10,14 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.deadline import Deadline, deadlines_of
 from swarmproof.judge.outages.ending import MAX_CLOSING_S
-from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
+from swarmproof.judge.outages.slowdowns.norms import DELAYS, baseline_begin, slow_above_s
 from swarmproof.records.histories.ledgers import Delay
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.storage.json_record import JsonRecord
 
-#: Reads are a second apart, and so are the writes that a lookup asks for. Smaller changes of a delay may be noise.
-RESOLUTION_S: Final = 2.0
 #: The delay at one moment is the median of so many measurements.
 _SMOOTHED: Final = 3
-#: So many times the earlier rate of writes is a higher load.
-_HIGHER_LOAD: Final = 1.5
 
 
 class Course(StrEnum):
@@ -68,7 +64,8 @@ class Backlog:
         self.since_fault = delays[len(self._before) :]
         self._normal_s = self._allowed_s
         if usual_s := [delay.seconds for delay in self._before]:
-            self._normal_s = max(min(slow_above_s(median(usual_s), info), self._allowed_s), max(usual_s) + RESOLUTION_S)
+            bound_s = slow_above_s(median(usual_s), info, self._allowed_s)
+            self._normal_s = max(bound_s, max(usual_s) + DELAYS.resolution_s)
         runs = groupby(self.since_fault, key=lambda delay: delay.seconds > self._normal_s)
         #: The successive measurements of each backlog.
         self.periods = list(filter(self._is_backlog, (list(run) for is_high, run in runs if is_high)))
@@ -95,8 +92,9 @@ class Backlog:
 
     def covers(self, at_ns: int) -> bool:
         """Whether this moment is in a backlog. One that outlasts the load covers the final reads."""
+        spare_ns = DELAYS.resolution_s * NS_PER_S
         return any(
-            period[0].since_ns <= at_ns and (self._lasts(period) or at_ns <= period[-1].at_ns + RESOLUTION_S * NS_PER_S)
+            period[0].since_ns <= at_ns and (self._lasts(period) or at_ns <= period[-1].at_ns + spare_ns)
             for period in self.periods
         )
 
@@ -136,7 +134,7 @@ class Backlog:
 
     def _may_be_batch(self, period: Sequence[Delay]) -> bool:
         """A job that runs now and then does nothing in between, and the baseline may have been too short to show it."""
-        has_moved = period[-1].since_ns - period[0].since_ns > RESOLUTION_S * NS_PER_S
+        has_moved = period[-1].since_ns - period[0].since_ns > DELAYS.resolution_s * NS_PER_S
         return not has_moved and period[-1].seconds <= self._allowed_s < math.inf
 
     def _is_late(self, period: Sequence[Delay]) -> bool:
@@ -150,13 +148,14 @@ class Backlog:
         """Whether it would be normal, at its pace since its peak, by the time that a load waits at most."""
         peak = max(range(len(period)), key=lambda place: _median_s(period[place : place + _SMOOTHED]))
         now_s, now_ns = _median_s(period[-_SMOOTHED:]), period[-1].at_ns
-        drop_s = _median_s(period[peak : peak + _SMOOTHED]) - now_s
+        peak_s = _median_s(period[peak : peak + _SMOOTHED])
         left_ns = deadline.at_ns + MAX_CLOSING_S * NS_PER_S - now_ns
-        return drop_s > RESOLUTION_S and drop_s * left_ns > (now_s - self._normal_s) * (now_ns - period[peak].at_ns)
+        is_fast_enough = (peak_s - now_s) * left_ns > (now_s - self._normal_s) * (now_ns - period[peak].at_ns)
+        return DELAYS.is_falling(peak_s, now_s) and is_fast_enough
 
     def _has_higher_load(self, period: Sequence[Delay]) -> bool:
-        """The first half of the baseline may be the start of the users."""
-        return 0 < _HIGHER_LOAD * _write_rate(self._before[len(self._before) // 2 :]) < _write_rate(period)
+        usual = _write_rate(self._before[baseline_begin(0, len(self._before)) :])
+        return usual > 0 and DELAYS.is_higher_load(usual, _write_rate(period))
 
 
 def _median_s(delays: Sequence[Delay]) -> float:

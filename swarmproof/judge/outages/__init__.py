@@ -12,7 +12,8 @@ availability      when its requests succeeded, failed and waited
 symptoms          which failures and waits are unusual
 periods           the outages that these make, with their bounds
 reconnects        whether the script may have caused an outage by how it reconnected
-detection         the outages of a timeline after faults, and whether it recovered
+decision          whether a name recovered, and why, from the facts that the later modules record
+detection         the outages of a timeline after faults
 subjects          the request names that are examined, alone and together
 silence           periods in which a busy name has no request at all
 stalls            streams that waited unusually long for data

@@ -13,7 +13,9 @@ from typing import Final
 
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, State, only_slows
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.decision.facts import LateFailures
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, only_slows
 from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
@@ -111,7 +113,7 @@ class Closing:
         for outage in self._outages if faults else ():
             # Several names together convict none of them, but they may show that the recovery came too late.
             if outage.name in {ALL_NAMES, RARE_NAMES} - down and outage.series_s <= deadline_s < outage.last_s:
-                yield replace(outage, symptom=FAILED, has_ended=False, doubt="had an outage that passed the deadline")
+                yield replace(outage, symptom=FAILED, has_ended=False, doubt=Doubt(DoubtKind.PASSED_DEADLINE))
         for incident in self._of_names(deadline_s, down):
             yield incident
             if incident.symptom != TOO_RARE:
@@ -131,7 +133,7 @@ class Closing:
             failed = sum(outage.symptom == FAILED for outage in outages)
             if last.last_s > deadline_s and (failed > 1 or len(outages) >= MIN_FAILURES):
                 bounds = first.begin_s, self._requests.end_s, first.first_s, last.last_s
-                doubt = f"had {len(outages)} more outages{'' if self._faults else ' after the first'}"
+                doubt = Doubt(DoubtKind.RELAPSES if self._faults else DoubtKind.REPEATED_OUTAGES, total=len(outages))
                 yield Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt, chance=float(failed < MIN_FAILURES))
 
     def _left_hanging(self) -> Iterator[Incident]:
@@ -152,7 +154,7 @@ class Closing:
         if counts.failed >= MIN_FAILURES and counts.share >= MIN_UNPLANNED_SHARE:
             for name, hangs in hung.items():
                 period = hangs[0].sent_s, end_s
-                doubt = f"had worked, but then got no reply to {count_of(hangs)} of its requests"
+                doubt = Doubt(DoubtKind.LEFT_HANGING, count_of(hangs))
                 yield Incident(name, HUNG, *period, *period, has_ended=False, doubt=doubt)
 
     def _of_names(self, since_s: float, down: set[str]) -> list[Incident]:
@@ -207,8 +209,8 @@ def _final_hangs(line: Availability, requests: Requests) -> list[Sign]:
 
 
 def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:
-    """Convict no name of failures after the deadline that may be its ordinary ones, which a short baseline hides."""
-    missed = {name: outage for name, outage in impact.outages.items() if outage.state is State.FAILS}
+    """Note whether the failures of each name after the deadline may be ordinary ones that a short baseline hides."""
+    missed = {name: outage for name, outage in impact.outages.items() if outage.facts.is_late}
     deadline_s, next_s = impact.deadline_s, impact.next_s
     over_s = max((outage.last_s for outage in missed.values()), default=0.0) + GAP_S
     for name, outage in missed.items():
@@ -234,14 +236,15 @@ def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[
         # Chosen from many periods, one that began after a recovery needs more.
         is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
         if is_proven or (is_unbroken and is_plain and not is_flaky):
-            outage.chance = 0.0 if is_unbroken and together.failed >= IN_A_ROW else chance
-        elif is_flaky and chance > LUCK and outage.has_ended:  # they are its ordinary failures
+            is_certain = is_unbroken and together.failed >= IN_A_ROW
+            outage.note(late_chance=0.0 if is_certain else chance)
+        elif is_flaky and chance > LUCK and outage.has_ended:
             last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
             early = (part for part in outage.incidents if part.first_s < deadline_s)
             outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
-            outage.state = State.WORKS
+            outage.note(late_failures=LateFailures.ORDINARY)
         else:
-            outage.state, outage.reason = State.OPEN, _failed_late(late.failed)
+            outage.note(late_failures=LateFailures.UNCLEAR, failed_late=late.failed)
             # Failures that may be ordinary miss no `recovery` limit either.
             outage.incidents = [replace(part, is_suspicion=part.first_s > deadline_s) for part in outage.incidents]
 
@@ -263,29 +266,24 @@ def lingering_until_s(impact: Impact, whole: Availability) -> float:
     return over_s if failures[-1].first_s <= deadline_s or chance < LUCK else 0.0
 
 
-def doubt_lingering_failures(impact: Impact, timeline: Callable[[str], Availability]) -> None:
-    """Failures that linger past the deadline convict no name, but the recovery was not shown in time."""
+def note_lingering_failures(impact: Impact, timeline: Callable[[str], Availability]) -> None:
+    """Count the failures that linger past the deadline, unless the outage of some name says more."""
     if impact.has_unmet_deadline:
         return
     for name in (name for name, until_s in impact.harmed_until_s.items() if until_s > impact.deadline_s):
         if late := count_of(timeline(name).failures_in(impact.deadline_s, impact.lingering_until_s)):
-            outage = impact.outages.setdefault(name, Outage(State.OPEN, late, [], has_resumed=True))
-            outage.state, outage.reason = State.OPEN, _failed_late(late)
+            impact.outages.setdefault(name, Outage(failed=late, has_resumed=True)).note(failed_lingering=late)
 
 
-def _failed_late(count: int) -> str:
-    return f"failed in {count} of its requests past the recovery deadline"
-
-
-def reopen_between_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:
-    """A late outage has not ended if the time since its last failure is like the gaps between its waves."""
+def note_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:
+    """Note of each late outage whether the time since its last failure is like the gaps between its waves."""
     for name, outage in impact.outages.items():
         if outage.is_late and (failures := (line := timeline(name)).failures_in(impact.healed_s, outage.end_s)):
             gaps = ((earlier.last_s, later.first_s) for earlier, later in pairwise(failures))
             worked_s = max((end - begin for begin, end in gaps if line.successes.between(begin, end)), default=0.0)
             # A timeout is dated when it was sent, so the last seconds of a load seem to have none.
             calm_s = line.end_s - max(burst.ended_s for burst in failures)
-            outage.has_ended = max(calm_s, 0.0) >= 2 * worked_s
+            outage.note(is_between_waves=max(calm_s, 0.0) < 2 * worked_s)
 
 
 def have_stopped(line: Availability, failures: Sequence[Sign], least: int, luck: float) -> bool:
@@ -295,5 +293,5 @@ def have_stopped(line: Availability, failures: Sequence[Sign], least: int, luck:
 
 def _doubt(name: str, failures: Sequence[Sign], counts: Counts, end_s: float) -> Incident:
     bounds = failures[0].first_s, end_s, failures[0].first_s, failures[-1].last_s
-    doubt = f"failed in {counts.failed} of its last {sum(counts)} requests"
+    doubt = Doubt(DoubtKind.LAST_REQUESTS_FAILED, counts.failed, sum(counts))
     return Incident(name, FAILED, *bounds, has_ended=False, doubt=doubt)

@@ -1,17 +1,18 @@
-"""Finds the outages of a timeline after faults, and decides whether its requests recovered in time."""
+"""Finds the outages of a timeline after faults, and records what they show about the deadline."""
 
 import math
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from enum import Enum
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import tolerated_share
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
+from swarmproof.judge.outages.decision.facts import Facts
+from swarmproof.judge.outages.decision.rule import Decision, State, decide
 from swarmproof.judge.outages.periods import (
     FAILED,
     HUNG,
@@ -42,50 +43,48 @@ IN_FLIGHT_S: Final = 0.25
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
 
-class State(Enum):
-    """Whether a request name recovered by the end of a window."""
-
-    WORKS = "works"
-    FAILS = "failed or hung after the deadline"
-    OPEN = "had not recovered when the period ended"
-    UNTRIED = "was not requested again"
-
-
 @dataclass(slots=True)
 class Outage:
     """What happened to one request name in one window. Times are seconds of the monotonic clock."""
 
-    state: State
-    failed: int
+    #: Only `note` changes them.
+    facts: Facts = field(default_factory=Facts)
+    failed: int = 0
     #: The most that each of `incidents` can have lasted.
-    periods: list[Period]
+    periods: list[Period] = field(default_factory=list)
     #: Whether the run recorded exact times. Otherwise they are rounded outwards to whole seconds.
     is_exact: bool = False
-    #: False if it was failing or hanging when it was last tried, although it should have worked by then.
-    has_ended: bool = True
     #: The same as `periods`.
     downtime: list[Period] = field(default_factory=list)
     #: Whether it succeeded between the fault and the deadline, whatever happened later.
     has_resumed: bool = False
-    #: Whether it was silent from the fault until the load ended.
-    has_ceased: bool = False
     #: If it missed the deadline only by requests from before the heal that got no reply: when the last was sent.
     stuck_since_s: float | None = None
-    #: What leaves its recovery in doubt, as a clause.
-    reason: str = ""
-    #: How the script may have prolonged it. The state is then never `FAILS`.
-    script_cause: ScriptCause | None = None
     incidents: list[Incident] = field(default_factory=list)
-    #: With `FAILS`: how likely its late failures are for a server that has recovered.
-    chance: float = 0.0
     #: When the last request that hung in an outage was given up. That is the client's timeout, and no recovery time.
     timed_out_s: float = 0.0
-    #: With `OPEN`: whether it missed the deadline only by the lack of irregular pushes.
-    may_be_idle: bool = False
-    #: With `OPEN`: whether a stall of the generator hides if it worked again by the deadline.
-    has_stall_at_deadline: bool = False
-    #: With `OPEN`: whether a planned silence of its classes hides that.
-    has_planned_silence: bool = False
+    #: What follows from the facts so far. A pass may read it to find the names for which its fact matters.
+    decision: Decision = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.note()
+
+    def note(self, **facts: Any) -> None:
+        """Record some fields of `Facts`."""
+        self.facts = replace(self.facts, **facts)
+        self.decision = decide(self.facts)
+
+    @property
+    def state(self) -> State:
+        return self.decision.state
+
+    @property
+    def has_ended(self) -> bool:
+        return self.decision.has_ended
+
+    @property
+    def script_cause(self) -> ScriptCause | None:
+        return self.facts.script_cause
 
     def set_incidents(self, incidents: Sequence[Incident], fault_s: float) -> None:
         """Keep the parts of these outages that lie after the fault."""
@@ -403,38 +402,42 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
     failed += count_of(
         sign for sign in line.held_up if sign.ending is None and impact.first <= sign.ended_s < impact.stop
     )
-    outage = Outage(State.WORKS, failed, [], is_exact=not blur_s, has_ended=all(part.has_ended for part in found))
+    outage = Outage(_facts_of(line, impact, found, worked_s), failed, is_exact=not blur_s)
     outage.has_resumed = successes.between(impact.injected_s + HANGS_S + blur_s, min(impact.next_s, deadline_s)) > 0
     outage.set_incidents(found, impact.begin_s)
     failures = line.failures_in(impact.first, outage.end_s) if outage.is_exact else []
     outage.timed_out_s = max((burst.ended_s for burst in failures if burst.has_stalled), default=0.0)
+    if outage.facts.is_late and all(part.symptom in (FAILED, HUNG) for part in found):
+        outage.stuck_since_s = _stuck_since_s(line, impact, outage.last_s)
+    if not found and not outage.facts.was_seen_to_end:  # its only requests failed, too few for an outage so far
+        final = outages_around("", line, [(line.end_s, line.end_s)])
+        outage.set_incidents([part for part in final if part.first_s < impact.next_s], impact.begin_s)
+    return outage
 
-    def misses_deadline(part: Incident) -> bool:
+
+def _facts_of(line: Availability, impact: Impact, found: Sequence[Incident], worked_s: float) -> Facts:
+    """Return what a name's own timeline shows. `worked_s` is its first success after the fault."""
+    deadline_s, have_ended = impact.deadline_s, all(part.has_ended for part in found)
+
+    def passes_deadline(part: Incident) -> bool:
         is_brief_relapse = worked_s < part.series_s > deadline_s and part.last_s - part.series_s < RELAPSE_S
         is_late = min(part.last_s, impact.next_s, line.end_s) >= deadline_s
         return is_late and not is_brief_relapse and part.symptom != IDLE
 
-    late = list(filter(misses_deadline, found))
-    is_unproven = all(part.proven_until_s < deadline_s for part in late)
-    if late and is_unproven:
-        outage.state, outage.may_be_idle = State.OPEN, any(part.idle_since_s < deadline_s for part in late)
-        outage.has_stall_at_deadline = not outage.may_be_idle
-    elif late:
-        outage.state = State.FAILS
-        if all(part.symptom in (FAILED, HUNG) for part in found):
-            outage.stuck_since_s = _stuck_since_s(line, impact, outage.last_s)
-    elif not outage.has_ended:
-        outage.state = State.OPEN
-    elif _is_deadline_in_stall(line, impact, found):
-        outage.state, outage.has_stall_at_deadline = State.OPEN, True
-    elif not found and worked_s == math.inf:
+    if late := list(filter(passes_deadline, found)):
+        is_proven = any(part.proven_until_s >= deadline_s for part in late)
+        may_be_idle = not is_proven and any(part.idle_since_s < deadline_s for part in late)
+        has_stall = not is_proven and not may_be_idle  # nothing else leaves a sign unproven
+        return Facts(
+            was_seen_to_end=have_ended, is_late=is_proven, may_be_idle=may_be_idle, has_stall_at_deadline=has_stall
+        )
+    if have_ended and _is_deadline_in_stall(line, impact, found):
+        return Facts(has_stall_at_deadline=True)
+    if not found and worked_s == math.inf:
         # Its failures may be too few to tell from its usual ones.
-        outage.has_ended = not line.failures_in(impact.begin_s, math.inf)
-        outage.state = State.UNTRIED if outage.has_ended else State.OPEN
-        if not outage.has_ended:
-            final = outages_around("", line, [(line.end_s, line.end_s)])
-            outage.set_incidents([part for part in final if part.first_s < impact.next_s], impact.begin_s)
-    return outage
+        has_failed = bool(line.failures_in(impact.begin_s, math.inf))
+        return Facts(was_requested=has_failed, was_seen_to_end=not has_failed)
+    return Facts(was_seen_to_end=have_ended)
 
 
 def _is_deadline_in_stall(line: Availability, impact: Impact, incidents: Sequence[Incident]) -> bool:

@@ -16,7 +16,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.outages.availability import Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, support
 from swarmproof.judge.outages.closing import Closing, have_stopped
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage
 from swarmproof.judge.outages.impact import Outages, divided, windows_of
 from swarmproof.judge.outages.periods import FAILED, HUNG
 from swarmproof.judge.outages.recovery import Slowdown
@@ -107,10 +108,10 @@ def _awaited_by_part(requests: Requests, faults: Sequence[FaultRecord]) -> Await
     cap_s = MAX_CLOSING_S if last.healed_s < now_s and not _stands_still(closing.whole) else LATE_WATCH_S
     doubts = {name: outage for name, outage in last.outages.items() if outage.state in (State.OPEN, State.FAILS)}
     unended = [incident.name for incident in found.unplanned if not incident.has_ended and incident.was_tried]
-    names = [*(name for name, outage in doubts.items() if not outage.has_planned_silence), *unended]
+    names = [*(name for name, outage in doubts.items() if not outage.facts.has_planned_silence), *unended]
     if names := [name for name in names if not (requests.expects_no_recovery(name) or requests.is_done(name))]:
         # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
-        is_stuck = any(outage.has_ceased or outage.script_cause for outage in doubts.values())
+        is_stuck = any(outage.facts.has_ceased or outage.script_cause for outage in doubts.values())
         is_stuck |= all(redirected_senders(last, name, requests) for name in names)
         return wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else cap_s)
     trying = (users for impact in found.impacts for users in impact.unserved if not users.have_given_up)
@@ -167,7 +168,7 @@ def _is_certain(outage: Outage, impact: Impact) -> bool:
     """A relapse that has only just begun may end while the users stop, and would then convict nobody."""
     late = (part for part in outage.incidents if part.last_s >= impact.deadline_s)
     is_lasting = any(part.first_s <= impact.deadline_s or part.last_s - part.first_s >= impact.bound_s for part in late)
-    return outage.state is State.FAILS and outage.chance < _CERTAIN and (is_lasting or outage.has_ended)
+    return outage.state is State.FAILS and outage.facts.chance < _CERTAIN and (is_lasting or outage.has_ended)
 
 
 def _stands_still(whole: Availability) -> bool:

@@ -3,6 +3,8 @@
 The window of a fault lasts until the next fault, so no failure counts twice. Every name that it can reach, and that has
 succeeded before, is examined: only the users' requests show what depends on what. Classes that share no fault are
 examined as if they were separate runs.
+
+The passes here only record facts with `Outage.note`. What follows from them is in `decision`.
 """
 
 import math
@@ -20,21 +22,14 @@ from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability
 from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW
 from swarmproof.judge.outages.closing import (
     Closing,
-    doubt_lingering_failures,
     lingering_until_s,
-    reopen_between_waves,
+    note_lingering_failures,
+    note_waves,
     weigh_late_failures,
 )
 from swarmproof.judge.outages.deadline import deadlines_of
-from swarmproof.judge.outages.detection import (
-    IN_FLIGHT_S,
-    RELAPSE_S,
-    Impact,
-    Outage,
-    State,
-    examine,
-    only_slows,
-)
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, examine, only_slows
 from swarmproof.judge.outages.history import UserHistory
 from swarmproof.judge.outages.incidents import find_incidents, is_witness
 from swarmproof.judge.outages.periods import (
@@ -50,8 +45,8 @@ from swarmproof.judge.outages.periods import (
     outages_around,
 )
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause, earlier_overload
-from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
 from swarmproof.judge.outages.slowdowns.normal import median_s
+from swarmproof.judge.outages.slowdowns.norms import slow_above_s
 from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.stalls import find_stalls
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
@@ -105,10 +100,7 @@ class Outages:
         ]
         if self.impacts:
             add_outages(self.impacts, requests, self.incidents, exact)
-            self._excuse_stray_failures(self.impacts[-1])
-            for name, outage in self.impacts[-1].outages.items():
-                if outage.state is State.OPEN and self._was_in_flight(name):
-                    outage.state, outage.has_ended = State.UNTRIED, True
+            self._note_end_of_stages(self.impacts[-1])
             add_users(self.impacts, requests)
             add_slowdowns(self.impacts, requests)
         #: The incidents that are no part of an impact, and those of them that are more than a suspicion.
@@ -143,13 +135,19 @@ class Outages:
             add_users(impacts, requests)
         return impacts
 
-    def _excuse_stray_failures(self, impact: Impact) -> None:
-        """They convict neither a name nor its users, but they excuse no wait past the deadline."""
+    def _note_end_of_stages(self, impact: Impact) -> None:
+        """After a fault, the load goes on until the recovery is decided. The stages after a spike cannot."""
+        if not self._has_only_spikes:
+            return
         impact.stray_names = set(filter(self._has_stray_failures, impact.outages))
-        for name in impact.stray_names:
-            outage = impact.outages[name]
-            if outage.state is State.OPEN or (outage.state is State.FAILS and not self._has_late_wait(name, impact)):
-                outage.state, outage.has_ended = State.UNTRIED, True
+        for name, outage in impact.outages.items():
+            outage.note(was_in_flight=self._was_in_flight(name))
+            if name in impact.stray_names:
+                outage.note(has_stray_failures=True, has_late_wait=self._has_late_wait(name, impact))
+
+    @property
+    def _has_only_spikes(self) -> bool:
+        return bool(self.impacts) and all(impact.fault.is_scheduled_load for impact in self.impacts)
 
     def _has_late_wait(self, name: str, impact: Impact) -> bool:
         line = self.requests.timeline(self.requests.subjects.get(name, [name]), usual_until=self.impacts[0].first)
@@ -163,7 +161,7 @@ class Outages:
         requests, latency = self.requests, self.requests.latency
         names, since = requests.subjects.get(name, requests.names), math.ceil(self.impacts[-1].healed_s)
         unsuccessful = sum(sum(latency.outcomes(member, since)[OK + 1 :]) for member in names)
-        if unsuccessful > 1 or not all(impact.fault.is_scheduled_load for impact in self.impacts):
+        if unsuccessful > 1:
             return False
         abandoned = (burst for member in names for burst in latency.bursts(member) if burst.ending == Ending.ABANDONED)
         waited_s = max((burst.last_ended_s - burst.first_sent_s for burst in abandoned), default=math.inf)
@@ -171,11 +169,8 @@ class Outages:
         return waited_s < slow_above_s(median_s(merge([latency.histogram(member) for member in names])), requests.info)
 
     def _has_stray_failures(self, name: str) -> bool:
-        """Whether it failed only once or twice after a scheduled spike, while other requests worked.
-
-        After a fault, the load would go on until that is decided. Stages cannot, so the failures are only reported.
-        """
-        if not self.impacts or not all(impact.fault.is_scheduled_load for impact in self.impacts):
+        """Whether it failed only once or twice after a scheduled spike, while other requests worked."""
+        if not self._has_only_spikes:
             return False
         latency, since = self.requests.latency, math.ceil(self.impacts[-1].healed_s)
         names = self.requests.subjects.get(name, self.requests.names)
@@ -270,17 +265,19 @@ def add_outages(impacts: list[Impact], requests: Requests, known: list[Incident]
             # The users went on to other names. Those may never have worked, so their failures convict nobody.
             examine(ALL_NAMES, whole, whole, [impact])
             if outage := impact.outages.get(ALL_NAMES):
-                outage.state = State.OPEN if outage.state is State.FAILS else outage.state
+                outage.note(is_all_names=True)
                 asked[ALL_NAMES] = outage
         _note_planned_silences(asked, impact, requests)
-        _excuse_untried(asked, impact, blackout, whole)
+        _note_expected_failures(asked, impact, blackout, whole)
         _share_bounds(impact, [outage for outage in asked.values() if outage.has_ended], blackout, during)
         for incident in (incident for incident in during if incident.is_doubtful):
             _add_doubt(incident, impact, impacts[-1])
-        reopen_between_waves(impact, kept_timeline)
-        doubt_lingering_failures(impact, kept_timeline)
+        note_waves(impact, kept_timeline)
+        note_lingering_failures(impact, kept_timeline)
+        for outage in impact.outages.values():
+            outage.note(is_cut_short=end_s < impacts[-1].deadline_s)
     _add_raised_calls(impacts, latency)
-    _add_script_causes(impacts, requests, Clients(requests.info.to_json(), ()))
+    _note_script_causes(impacts, requests, Clients(requests.info.to_json(), ()))
 
 
 def windows_of(faults: Iterable[FaultRecord], requests: Requests) -> list[Impact]:
@@ -345,7 +342,7 @@ def _share_bounds(impact: Impact, outages: list[Outage], blackout: list[Incident
     for incident in (*blackout, *proven):
         spare_s = IN_FLIGHT_S if incident in blackout else HANGS_S
         if not incident.is_doubtful and not _is_listed(incident, impact, spare_s):
-            outage = impact.outages.setdefault(incident.name, Outage(State.WORKS, 0, [], impact.is_exact))
+            outage = impact.outages.setdefault(incident.name, Outage(is_exact=impact.is_exact))
             outage.set_incidents(outage.incidents or [incident], impact.begin_s)
 
 
@@ -363,17 +360,18 @@ def _add_doubt(incident: Incident, impact: Impact, last: Impact) -> None:
             impact.is_blackout, impact.resumed_s = True, max(impact.resumed_s, incident.end_s)
     elif is_one_name or not last.has_unmet_deadline:  # otherwise that name explains the doubt about several
         if incident.symptom == FAILED:
-            last.outages.setdefault(incident.name, Outage(State.OPEN, 0, [], has_resumed=True))
-        outage = last.outages.get(incident.name)
-        if outage and (outage.state is not State.FAILS or incident.symptom == FAILED):
-            outage.has_ended, outage.reason, outage.has_ceased = False, incident.doubt, incident.symptom != FAILED
-            if outage.state is State.FAILS:
-                outage.chance = min(outage.chance, incident.chance)
-            elif incident.chance < BY_CHANCE:
-                outage.state, outage.chance = State.FAILS, incident.chance
-                outage.set_incidents([*outage.incidents, incident], last.begin_s)
-            else:
-                outage.state = State.OPEN
+            last.outages.setdefault(incident.name, Outage(has_resumed=True))
+        if outage := last.outages.get(incident.name):
+            _note_doubt(outage, incident, last.begin_s, is_new=impact is last)
+
+
+def _note_doubt(outage: Outage, doubt: Incident, fault_s: float, *, is_new: bool) -> None:
+    had_missed_deadline = outage.state is State.FAILS
+    if had_missed_deadline and doubt.symptom != FAILED:
+        return  # a silence adds nothing to that
+    outage.note(doubts=(*outage.facts.doubts, doubt), has_new_doubt=is_new)
+    if doubt.chance < BY_CHANCE and not had_missed_deadline:  # these failures are then its outage
+        outage.set_incidents([*outage.incidents, doubt], fault_s)
 
 
 def _add_raised_calls(impacts: Sequence[Impact], latency: LatencyStore) -> None:
@@ -385,7 +383,7 @@ def _add_raised_calls(impacts: Sequence[Impact], latency: LatencyStore) -> None:
             impact.harmed_until_s[ALL_NAMES] = max(last_s + 1, impact.harmed_until_s.get(ALL_NAMES, 0))
 
 
-def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: Clients) -> None:
+def _note_script_causes(impacts: Sequence[Impact], requests: Requests, clients: Clients) -> None:
     latency = requests.latency
     restarts_s: tuple[float, ...] = ()
     for impact in impacts:
@@ -397,7 +395,7 @@ def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: C
         impact.restarts_s = restarts_s
         for name, outage in impact.outages.items():
             if _missed_the_restart(outage, impact) and clients.ended_all_pods(fault, latency.evidence.destinations):
-                outage.state, outage.script_cause = State.OPEN, ScriptCause(Omission.TIMEOUT, impact.begin_s)
+                outage.note(script_cause=ScriptCause(Omission.TIMEOUT, impact.begin_s))
             # One that ended with the fault, give or take the clients' backoff, was not prolonged.
             elif not outage.has_ended or outage.last_s > impact.healed_s + RELAPSE_S:
                 late = max(impact.healed_s, min(outage.last_s, impact.stop) - impact.bound_s), impact.stop
@@ -405,8 +403,7 @@ def _add_script_causes(impacts: Sequence[Impact], requests: Requests, clients: C
                     latency, requests.subjects.get(name, [name]), impacts[0].begin_s, late
                 )
                 if cause and (not outage.has_ended or outage.last_s > cause.since_s + RELAPSE_S):
-                    outage.script_cause = cause
-                    outage.state = State.OPEN if outage.state is State.FAILS else outage.state
+                    outage.note(script_cause=cause)
 
 
 def _missed_the_restart(outage: Outage, impact: Impact) -> bool:
@@ -446,11 +443,13 @@ def _note_planned_silences(outages: dict[str, Outage], impact: Impact, requests:
         if is_unseen and deadline_s < impact.next_s:
             silences = requests.planned.silences(requests.subjects.get(name, [name]))
             if any(begin_s < deadline_s - LATE_S and deadline_s < end_s for begin_s, end_s in silences):
-                outage.state, outage.has_planned_silence = State.OPEN, True
+                outage.note(has_planned_silence=True)
 
 
-def _excuse_untried(outages: dict[str, Outage], impact: Impact, blackout: list[Incident], whole: Availability) -> None:
-    """Mark a name as untried if it failed only while that was to be expected, and was not sent again."""
+def _note_expected_failures(
+    outages: dict[str, Outage], impact: Impact, blackout: list[Incident], whole: Availability
+) -> None:
+    """Note the names that failed only while that was to be expected, and were not sent again."""
     if not (expected_s := [outage.last_s for outage in outages.values() if outage.state is State.WORKS]):
         return
     if impact.healed_s < whole.end_s:
@@ -462,9 +461,10 @@ def _excuse_untried(outages: dict[str, Outage], impact: Impact, blackout: list[I
     troubled_s *= troubled_s < impact.deadline_s <= whole.end_s
     limit_s = min(max(expected_s) + IN_FLIGHT_S, whole.end_s - LATE_S)
     for name, outage in outages.items():
-        is_expected = outage.state is State.OPEN and (
-            outage.last_s <= limit_s or (outage.has_resumed and outage.last_s + GAP_S < troubled_s)
-        )
-        is_expected &= all(part.symptom in (FAILED, HUNG) for part in outage.incidents)  # a stream goes on waiting
-        if is_expected and not outage.has_planned_silence and not whole.latency.outcomes(name, impact.first)[CANCELLED]:
-            outage.state, outage.has_ended = State.UNTRIED, True
+        if outage.state is not State.OPEN or outage.facts.has_planned_silence:
+            continue
+        stopped_before_others = outage.has_resumed and outage.last_s + GAP_S < troubled_s
+        is_expected = outage.last_s <= limit_s or stopped_before_others
+        has_waiting_stream = any(part.symptom not in (FAILED, HUNG) for part in outage.incidents)
+        if is_expected and not has_waiting_stream and not whole.latency.outcomes(name, impact.first)[CANCELLED]:
+            outage.note(failed_only_when_expected=True)

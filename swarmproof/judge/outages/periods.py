@@ -10,6 +10,7 @@ from swarmproof.core.intervals import joined
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, STALLED_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK
+from swarmproof.judge.outages.decision.doubts import Doubt
 from swarmproof.records.measurements.bursts import Ending
 from swarmproof.records.measurements.generator_stalls import Stalls
 
@@ -56,8 +57,8 @@ class Incident:
     is_suspicion: bool = False
     #: Whether it began before the name had worked for a second.
     is_cold_start: bool = False
-    #: What was seen, as a clause, if it may be no outage. Such an incident passes no limit.
-    doubt: str = ""
+    #: What was seen, if it may be no outage. Such an incident passes no limit.
+    doubt: Doubt | None = None
     #: Whether the users were seen to try. False for a silence that may be the script's.
     was_tried: bool = True
     #: With a `doubt` about the closing window: how likely its failures are for a server that has recovered.
@@ -79,7 +80,12 @@ class Incident:
     @property
     def is_doubtful(self) -> bool:
         """Whether it may be no outage."""
-        return bool(self.doubt)
+        return self.doubt is not None
+
+    @property
+    def sign_text(self) -> str:
+        """What was seen, as a clause."""
+        return self.doubt.text if self.doubt else self.symptom
 
     @property
     def length_s(self) -> float:

@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.intervals import joined
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.outages.availability import Availability
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S
 from swarmproof.judge.outages.periods import MIN_FAILURES, SILENT, Incident
 from swarmproof.judge.outages.subjects import Requests
@@ -121,7 +122,7 @@ class Demand:
         end_s = self._end_s if gap.is_final else min(gap.before + 1, self._end_s)
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
-        doubt = f"got no reply while {meanwhile}" if meanwhile else self._describe(name, members, gap)
+        doubt = meanwhile or self._other_sign(name, members, gap)
         found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
         return replace(found, has_blocked_users=self._were_blocked(gap))
 
@@ -174,13 +175,13 @@ class Demand:
         stopped_s = (self._latency.end_ns or 0) / NS_PER_S
         return bool(self._load.ended_by_script) or stopped_s - self._latency.span().end_s > 1
 
-    def _meanwhile(self, names: Sequence[str], gap: Gap) -> str:
-        """Return what shows that the users were still trying, as a clause; "" if nothing does."""
+    def _meanwhile(self, names: Sequence[str], gap: Gap) -> Doubt | None:
+        """Return what shows that the users were still trying; None if nothing does."""
         latency, first = self._latency, gap.after + 2
         dialling = [self._activity[CONNECTS][at_s] > 0 for at_s in self._seconds_with_users(gap)]
         has_responses = latency.outcomes(None, first, gap.before - 1)[0] or self._has_data(first, gap.before - 1)
         if sum(dialling) >= max(2, len(dialling) / 3) and not has_responses:
-            return "the users kept trying to connect"
+            return Doubt(DoubtKind.CONNECTING)
         is_unobserved = not self.reports_failures(names[0])
         for other in latency.operations():
             # The name's failures may be in another row: that of the connections, or any of a foreign client.
@@ -188,8 +189,8 @@ class Demand:
                 ok, *failed, _ = latency.outcomes(other, gap.after + 1, gap.before)
                 is_new = not any(latency.outcomes(other, gap.after - _RECENT_S, gap.after)[1:3])
                 if is_new and not ok and sum(failed) >= MIN_FAILURES:
-                    return f"{other} began to fail"
-        return "users were blocked in their client" if self._were_blocked(gap) else ""
+                    return Doubt(DoubtKind.OTHER_FAILED, other=other)
+        return Doubt(DoubtKind.BLOCKED) if self._were_blocked(gap) else None
 
     def _were_blocked(self, gap: Gap) -> bool:
         blocked_s = self._latency.evidence.longest_blocked_s
@@ -251,21 +252,21 @@ class Demand:
         is_alone = theirs >= max(latency.outcomes(None, gap.after + 1, gap.before)[0], 1)
         return is_alone and pause < max(length / 2, RELAPSE_S)
 
-    def _describe(self, name: str, members: Sequence[str], gap: Gap) -> str:
+    def _other_sign(self, name: str, members: Sequence[str], gap: Gap) -> Doubt:
         """Name the request of the same type that the server answered as not done in most of the gap, if any."""
         seconds = range(gap.after + 1, gap.before)
         for other in self._latency.operations():
             is_related = other.endswith(f" {NOT_DONE_SUFFIX}") and other.partition(" ")[0] == name.partition(" ")[0]
             if is_related and 2 * sum(at_s in seconds for at_s in self._latency.seconds(other)) > len(seconds):
                 refused = other.removesuffix(f" {NOT_DONE_SUFFIX}")
-                return "was only refused (not done)" if refused == name else f"stopped while {refused} was refused"
+                return Doubt(DoubtKind.REFUSED if refused == name else DoubtKind.OTHER_REFUSED, other=refused)
         if self._latency.evidence.role_of(name) is Role.PUSH:
-            return "stopped arriving from the server"
+            return Doubt(DoubtKind.NO_PUSHES)
         middle_s = (gap.after + gap.before) / 2
         bursts = (burst for member in members for burst in self._latency.bursts(member))
         if any(burst.first_sent_s < middle_s < burst.last_ended_s for burst in bursts):
-            return "was not sent again while one of its requests waited for a reply"
-        return "had no recorded reply or failure"
+            return Doubt(DoubtKind.AWAITING_REPLY)
+        return Doubt(DoubtKind.UNRECORDED)
 
     def _seconds_with_users(self, gap: Gap) -> list[int]:
         return [at_s for at_s in range(gap.after + 2, gap.before) if self._running.get(at_s, 1) > 0]

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Self
 
 from swarmproof.judge.outages import periods
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.impact import Outages, windows_of
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
@@ -105,4 +106,4 @@ def incident(first_s: float, last_s: float, name: str = READ, symptom: str = per
 
 
 def silence(first_s: float, last_s: float, name: str = READ, **fields):
-    return incident(first_s, last_s, name, periods.SILENT, doubt="fell silent", **fields)
+    return incident(first_s, last_s, name, periods.SILENT, doubt=Doubt(DoubtKind.UNRECORDED), **fields)

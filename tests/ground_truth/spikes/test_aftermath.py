@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.judge.checks.availability.outages import of_impacts
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.loads.spikes import plans_spike
 from tests.ground_truth.simulator.play import play

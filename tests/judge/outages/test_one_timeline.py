@@ -11,7 +11,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.costs import write_outages
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.load.web.live_run import Live
 from swarmproof.load.web.view import view
 from swarmproof.records.clocks import CLOCKS_JSON

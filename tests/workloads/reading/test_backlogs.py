@@ -166,14 +166,14 @@ def test_only_measured_figures_are_reported(tmp_path, measured, before_s, caught
 def test_only_a_fault_that_took_effect_has_a_backlog(tmp_path, took_effect):
     case = Case.of_run(stored(tmp_path, series(paused(0))).run)
     case.faults = [replace(PAUSE, took_effect=took_effect)]
-    assert bool(backlogs.backlogs_of(case)) == took_effect
+    assert bool(case.backlogs) == took_effect
 
 
 def test_a_ledger_that_was_never_read_hides_no_backlog(tmp_path):
     shop = stored(tmp_path, series(paused(0)))
     shop.orders._replace(name="invoices").declare(follows="orders")
     shop.log.close()
-    assert list(backlogs.backlogs_of(Case.of_run(shop.run))) == ["mails"]
+    assert list(Case.of_run(shop.run).backlogs) == ["mails"]
 
 
 @pytest.mark.parametrize(("kind", "remains"), [(LATE_ENTRIES, False), (UNPROVEN_RECOVERY, True)])
@@ -185,7 +185,7 @@ def test_a_backlog_explains_only_late_entries(tmp_path, kind, remains):
 
 def test_without_a_baseline_or_within_nothing_is_claimed(tmp_path):
     shop = stored(tmp_path, series(paused(0), start_s=21), allowed_s=None)
-    assert not backlogs.backlogs_of(Case.of_run(shop.run))
+    assert not Case.of_run(shop.run).backlogs
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
-from pkgutil import resolve_name
-from typing import Any, Final
+from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
@@ -15,10 +14,8 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, UNPROVEN_RECOVERY
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID
-from swarmproof.records.histories.ledgers import LATE_ENTRIES, LEDGER
-from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.histories.ledgers import LATE_ENTRIES
 from swarmproof.records.run.observations import Observation, tolerate_options
-from swarmproof.records.workloads import installed
 
 _RUN_LONGER: Final = "let the load go on after the fault; without a run time it lasts until this is decided"
 #: Why the recovery is undecided, and the next step.
@@ -30,7 +27,7 @@ _UNDECIDED: Final = {
 
 
 def assess(case: Case) -> Iterator[Assessment]:
-    for name, backlog in backlogs_of(case).items():
+    for name, backlog in case.backlogs.items():
         figures = backlog.figures(name)
         yield Assessment(
             f"backlog {name}",
@@ -41,25 +38,9 @@ def assess(case: Case) -> Iterator[Assessment]:
         )
 
 
-def backlogs_of(case: Case) -> dict[str, Backlog]:
-    """Return the followers whose delay was measured around a fault. A reader in doubt, as of one page, shows none."""
-    faults = [FaultPeriod.of(fault) for fault in case.faults_and_spikes if fault.took_effect]
-    if not faults:
-        return {}
-    ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
-    if LEDGER in case.events.others:
-        ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
-    found = {
-        name: Backlog(ledger.read.how.delays, ledger.read.how.allowed_s, case.info, faults)
-        for name, ledger in ledgers.items()
-        if ledger.read and not ledger.problem
-    }
-    return {name: backlog for name, backlog in found.items() if backlog.is_measured}
-
-
 def with_catching_up(case: Case, recovery: Recovery) -> Recovery:
     """Extend the recovery time of the requests until the delay of every follower was normal."""
-    for name, backlog in backlogs_of(case).items():
+    for name, backlog in case.backlogs.items():
         figures = backlog.figures(name)
         recovery = recovery._replace(at_least_s=max(recovery.at_least_s or 0.0, figures.at_least_s))
         if figures.caught_up_s is None:
@@ -72,7 +53,7 @@ def with_catching_up(case: Case, recovery: Recovery) -> Recovery:
 def without_backlog(case: Case, check: Assessment) -> Assessment:
     """Entries that are late because of a fault's backlog concern the recovery, and not whether the data was kept."""
     late = next((found for found in check.observations if found.kind == LATE_ENTRIES), None)
-    if not (late and (backlog := backlogs_of(case).get(late.subject)) and backlog.covers(late.from_ns or 0)):
+    if not (late and (backlog := case.backlogs.get(late.subject)) and backlog.covers(late.from_ns or 0)):
         return check
     observations = [found for found in check.observations if found is not late]
     is_reported = backlog.course in (Course.STAYS, Course.LATE)  # by `assess`

@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
-from pkgutil import resolve_name
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -34,14 +33,8 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rulings import attributed
 from swarmproof.judge.outages.affected import WITH_HISTORY
 from swarmproof.judge.outages.baseline import IN_A_ROW
-from swarmproof.judge.outages.detection import (
-    MISSING_REQUESTS,
-    ON_START_REQUESTS,
-    RELAPSE_S,
-    Impact,
-    Outage,
-    State,
-)
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage
 from swarmproof.judge.outages.impact import Outages
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
@@ -55,7 +48,6 @@ from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.run.observations import Observation, tolerate_options
-from swarmproof.records.workloads import installed
 
 NAME = "liveness"
 
@@ -410,7 +402,8 @@ def _failed_recovery(case: Case, names: set[str]) -> Finding:
     if worst.state is State.FAILS and not worst.is_late and not outages_module.logout_in(case, impact, worst):
         convicted = {name for name, _, outage in found if outage.state is State.FAILS and not outage.is_late}
         down = convicted | set(_only_failing(case, impact))
-        if down != alike or (worst.reason and len(down) > 1):  # a reason has the counts of one name
+        has_counts_of_one = bool(worst.facts.doubts) and len(down) > 1
+        if down != alike or has_counts_of_one:
             sentence = _describe_together(case, impact, sorted(down))
     reason = sentence
     if (probe_s := impact.fault.figures.get("probe_ack_s")) is not None:
@@ -532,10 +525,7 @@ def open_ledgers(case: Case, impacts: Sequence[Impact]) -> Iterator[tuple[str, b
 
     The flag says whether they failed until the last heal or the end of the load.
     """
-    ledgers: Any = case.events.packed if case.events.packed_workload == LEDGER else {}
-    if LEDGER in case.events.others:
-        ledgers = resolve_name(str(installed()[LEDGER].pack))(case.events.others[LEDGER])
-    for name, ledger in ledgers.items():
+    for name, ledger in case.ledgers().items():
         sent, acknowledged, failed = ledger.writes.times()
         if _is_unrecovered(case, impacts, sent, acknowledged, failed):
             healed_s = impacts[-1].healed_s

@@ -34,7 +34,8 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.charts import MAX_PERIODS
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage, State
+from swarmproof.judge.outages.decision.rule import Reason, State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, Outage
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, MIN_CLOSING_S, WANTED
 from swarmproof.judge.outages.message_ages import names_with_ages
 from swarmproof.judge.outages.periods import FAILED, HUNG, IDLE, SILENT, STALLED, Incident
@@ -105,75 +106,141 @@ def of_impacts(case: Case) -> Iterator[Observation]:
 
 def why_unrecovered(case: Case, impact: Impact, outage: Outage) -> Message:
     """Return a clause about a name that did not recover in time, or is not known to have."""
-    last, end_s = case.outages.part_with(impact).impacts[-1], case.outages.requests.end_s
-    timeout = f"a timeout well below {impact.bound_s:g} s ({_TIMEOUTS})"
-    if cause := outage.script_cause:
-        if cause.omission is Omission.TIMEOUT:
-            text = "hung in requests sent before the new pods were ready, and did not try those in time"
-            return Message(text, f"give the requests {timeout}")
-        if cause.omission in (Omission.CALLS, Omission.PACE):
-            reason: Message = cause.omission.value
-            return reason.with_prefix("showed no recovery in time: ")
-        text = f"did not recover in time, but {cause.omission.value.text}"
-        return Message(text, "let the script connect and log in again after a lost connection", details=text)
-    if outage.has_stall_at_deadline:
-        return Message(
-            "was not seen to recover by the deadline, but the load generator stalled then", REPEAT_WITHOUT_STALLS
-        )
-    if outage.has_planned_silence:
-        text = "had not recovered when the Load of its class paused or ended"
-        return Message(text, work_beyond_deadline(case, impact, "that class"))
-    if outage.may_be_idle:
-        return Message(
-            "was quiet until after the deadline, and its pushes are too irregular to tell idle time from an outage",
-            "define sent_at(payload) to measure delivery times, or let the server push more often",
-        )
+    reason = outage.decision.reason
+    if reason in _BESIDE_SERVER:
+        return _BESIDE_SERVER[reason](case, impact, outage)
     if logout := logout_in(case, impact, outage):
         return logout.with_prefix("kept failing, and ")
-    names = [
-        name for name, other in impact.outages.items() if other.state is State.FAILS and other.is_late == outage.is_late
-    ]
-    alike = [impact.outages[name] for name in names]
-    if outage.is_late:
-        # Of rare names, the next success says little about when the server was back.
-        back_s = max(min(other.end_s for other in alike), *(other.last_s for other in alike))
-        return late_recovery(back_s - impact.healed_s, impact.bound_s, end_in_words(impact))
-    if outage.state is State.FAILS:
-        after_s = min(max(other.last_s for other in alike), end_s) - impact.healed_s
-        end = end_in_words(impact)
+    return _OF_SERVER[reason](case, impact, outage)
+
+
+def _script(case: Case, impact: Impact, outage: Outage) -> Message:
+    assert outage.script_cause
+    omission = outage.script_cause.omission
+    if omission is Omission.TIMEOUT:
+        text = "hung in requests sent before the new pods were ready, and did not try those in time"
+        return Message(text, f"give the requests {_short_timeout(impact)}")
+    remedy: Message = omission.value
+    if omission in (Omission.CALLS, Omission.PACE):
+        return remedy.with_prefix("showed no recovery in time: ")
+    text = f"did not recover in time, but {remedy.text}"
+    return Message(text, "let the script connect and log in again after a lost connection", details=text)
+
+
+def _generator_stall(case: Case, impact: Impact, outage: Outage) -> Message:
+    text = "was not seen to recover by the deadline, but the load generator stalled then"
+    return Message(text, REPEAT_WITHOUT_STALLS)
+
+
+def _planned_silence(case: Case, impact: Impact, outage: Outage) -> Message:
+    text = "had not recovered when the Load of its class paused or ended"
+    return Message(text, work_beyond_deadline(case, impact, "that class"))
+
+
+def _may_be_idle(case: Case, impact: Impact, outage: Outage) -> Message:
+    return Message(
+        "was quiet until after the deadline, and its pushes are too irregular to tell idle time from an outage",
+        "define sent_at(payload) to measure delivery times, or let the server push more often",
+    )
+
+
+def _late(case: Case, impact: Impact, outage: Outage) -> Message:
+    alike = _alike(impact, outage).values()
+    # Of rare names, the next success says little about when the server was back.
+    back_s = max(min(other.end_s for other in alike), *(other.last_s for other in alike))
+    return late_recovery(back_s - impact.healed_s, impact.bound_s, end_in_words(impact))
+
+
+def _down(case: Case, impact: Impact, outage: Outage) -> Message:
+    alike, end_s, end = _alike(impact, outage), case.outages.requests.end_s, end_in_words(impact)
+    after_s = min(max(other.last_s for other in alike.values()), end_s) - impact.healed_s
+    step = "see in the server's log why it still fails"
+    if outage.decision.reason is Reason.KEEPS_FAILING:
+        seen = f"it {outage.facts.doubts[-1].sign_text} after {end}"
+    elif _has_quiet_streams(outage):
+        seen, step = f"its streams still lacked events {after_s:.0f} s after {end}", _WHY_QUIET
+    else:
         seen = f"it {_last_symptom(case, outage)} {after_s:.0f} s after {end}"
-        if outage.reason:
-            seen = f"it {outage.reason} after {end}"
-        step = "see in the server's log why it still fails"
-        if _has_quiet_streams(outage):
-            seen, step = f"its streams still lacked events {after_s:.0f} s after {end}", _WHY_QUIET
-        if _are_rejected(case, names, impact):
-            seen, step = f"{seen}, with a 4xx status", _KEEP_LOGINS
-        if _is_overloaded(case, names, impact.deadline_s, impact.stop):
-            seen, step = f"{seen}; the server's replies said that it was overloaded", LOWER_LOAD
-        if all(other.stuck_since_s is not None for other in alike):
-            seen = f"requests sent before {end} were still unanswered {after_s:.0f} s later"
-            step = f"see in the server's log why they hang; to test new requests too, set {timeout}"
-        was_cut_short = end_s < impact.deadline_s + LATE_WATCH_S and case.info.ending.cap_s is None
-        if was_cut_short and not outage.has_resumed:  # the server may still have been starting
-            step += f"; to see whether it recovers later, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
-        return Message(f"did not recover: {seen}", step)
-    if end_s >= last.deadline_s:
-        step = SEE_EXAMPLES if outage.failed else "see in the server's log why it stopped answering"
-        pushes = case.outages.requests.latency.rows_in(Role.PUSH)
-        if outage.has_ceased and (ceased := [name for name in pushes if impact.outages.get(name) is outage]):
-            step = step_for_ceased_pushes(case, ceased)
-        elif outage.has_ceased:
-            step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
-        elif _has_quiet_streams(outage):
-            return Message(f"had streams that got no more events after {end_in_words(impact)}", _WHY_QUIET)
-        seen = outage.reason or _last_symptom(case, outage)
-        return Message(f"was not seen to recover after {end_in_words(impact)}: it {seen}", step)
+    if _are_rejected(case, list(alike), impact):
+        seen, step = f"{seen}, with a 4xx status", _KEEP_LOGINS
+    if _is_overloaded(case, list(alike), impact.deadline_s, impact.stop):
+        seen, step = f"{seen}; the server's replies said that it was overloaded", LOWER_LOAD
+    if all(other.stuck_since_s is not None for other in alike.values()):
+        seen = f"requests sent before {end} were still unanswered {after_s:.0f} s later"
+        step = f"see in the server's log why they hang; to test new requests too, set {_short_timeout(impact)}"
+    was_watched_briefly = end_s < impact.deadline_s + LATE_WATCH_S and case.info.ending.cap_s is None
+    if was_watched_briefly and not outage.has_resumed:  # the server may still have been starting
+        step += f"; to see whether it recovers later, {_run_until(case, impact.deadline_s + LATE_WATCH_S)}"
+    return Message(f"did not recover: {seen}", step)
+
+
+def _cut_short(case: Case, impact: Impact, outage: Outage) -> Message:
+    last, end_s = case.outages.part_with(impact).impacts[-1], case.outages.requests.end_s
     if end_s <= last.healed_s:
         text = f"could not be checked for recovery: the load ended before {end_in_words(last)}"
         return Message(text, how_to_decide(case))
     when = f"{end_s - last.healed_s:.1f} s after {end_in_words(last)} (the deadline is {last.bound_s:g} s)"
     return Message(f"had not recovered when the load ended, {when}", how_to_decide(case))
+
+
+def _failed_late(case: Case, impact: Impact, outage: Outage) -> Message:
+    count = outage.facts.failed_lingering or outage.facts.failed_late
+    return _not_seen(impact, outage, f"failed in {count} of its requests past the recovery deadline")
+
+
+def _ceased(case: Case, impact: Impact, outage: Outage) -> Message:
+    step = "see why the script no longer sends it, and add --tolerate unrecovered if that is intended"
+    pushes = case.outages.requests.latency.rows_in(Role.PUSH)
+    if ceased := [name for name in pushes if impact.outages.get(name) is outage]:
+        step = step_for_ceased_pushes(case, ceased)
+    return _not_seen(impact, outage, outage.facts.doubts[-1].sign_text, step)
+
+
+def _doubtful_end(case: Case, impact: Impact, outage: Outage) -> Message:
+    return _not_seen(impact, outage, outage.facts.doubts[-1].sign_text)
+
+
+def _unproven(case: Case, impact: Impact, outage: Outage) -> Message:
+    if _has_quiet_streams(outage):
+        return Message(f"had streams that got no more events after {end_in_words(impact)}", _WHY_QUIET)
+    return _not_seen(impact, outage, _last_symptom(case, outage))
+
+
+_Wording = Callable[[Case, Impact, Outage], Message]
+#: The clause for each reason that leaves a name unrecovered. Only for those of the server can a logout say more.
+_BESIDE_SERVER: Final[dict[Reason, _Wording]] = {
+    Reason.SCRIPT: _script,
+    Reason.GENERATOR_STALL: _generator_stall,
+    Reason.PLANNED_SILENCE: _planned_silence,
+    Reason.MAY_BE_IDLE: _may_be_idle,
+}
+_OF_SERVER: Final[dict[Reason, _Wording]] = {
+    Reason.LATE: _late,
+    Reason.KEEPS_FAILING: _down,
+    Reason.DOWN: _down,
+    Reason.CUT_SHORT: _cut_short,
+    Reason.LINGERING_FAILURES: _failed_late,
+    Reason.CEASED: _ceased,
+    Reason.DOUBTFUL_END: _doubtful_end,
+    Reason.UNCLEAR_FAILURES: _failed_late,
+    Reason.UNPROVEN: _unproven,
+}
+
+
+def _not_seen(impact: Impact, outage: Outage, seen: str, step: str = "") -> Message:
+    usual_step = SEE_EXAMPLES if outage.failed else "see in the server's log why it stopped answering"
+    return Message(f"was not seen to recover after {end_in_words(impact)}: it {seen}", step or usual_step)
+
+
+def _alike(impact: Impact, outage: Outage) -> dict[str, Outage]:
+    """Return the names that also missed the deadline, and also recovered afterwards or also did not."""
+    has_ended = outage.has_ended
+    missed = ((name, other) for name, other in impact.outages.items() if other.decision.state is State.FAILS)
+    return {name: other for name, other in missed if other.decision.has_ended == has_ended}
+
+
+def _short_timeout(impact: Impact) -> str:
+    return f"a timeout well below {impact.bound_s:g} s ({_TIMEOUTS})"
 
 
 def _last_symptom(case: Case, outage: Outage) -> str:
@@ -195,7 +262,7 @@ def logout_in(case: Case, impact: Impact, outage: Outage) -> Message | None:
 def _has_quiet_streams(outage: Outage) -> bool:
     """Whether its requests succeeded again, and only what should follow their responses was missing."""
     symptoms = {part.symptom for part in outage.incidents if not part.has_ended}
-    return bool(symptoms) and symptoms <= {IDLE, STALLED} and not outage.reason
+    return bool(symptoms) and symptoms <= {IDLE, STALLED}
 
 
 def work_beyond_deadline(case: Case, impact: Impact, who: str) -> str:
@@ -334,7 +401,7 @@ def _symptom(case: Case, incident: Incident) -> str:
 def _describe(case: Case, incident: Incident) -> str:
     name = in_words(incident.name)
     if incident.is_doubtful or incident.is_suspicion:
-        return f"{name} {incident.doubt or incident.symptom}"
+        return f"{name} {incident.sign_text}"
     if incident.symptom == IDLE:
         return f"a stream of {name} was stalled or idle until the load ended"
     if incident.symptom == STALLED:  # its client cannot know whether the server had anything to send

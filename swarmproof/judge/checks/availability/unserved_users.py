@@ -13,7 +13,8 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.kinds import SILENCE, UNSERVED_USERS
-from swarmproof.judge.outages.detection import Impact, State, UnservedUsers
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import Impact, UnservedUsers
 from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.judge.verdict import plural

@@ -1,6 +1,7 @@
 """A request that stays much slower than before the faults has not recovered.
 
-comparison  the bound, and the stretches of seconds in which most times exceed it
+norms       the baseline, the bound, a higher load and a fall, which a follower's backlog shares
+comparison  the stretches of seconds in which most times exceed the bound
 normal      what is normal for a request name: its baseline, the user's limits, and the level of the load
 rule        which stretches are a fault's slowdowns, and whether they prove a missed deadline
 """

@@ -2,21 +2,10 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.baseline import ENOUGH, KEPT, LUCK, Counts, chance_of
-from swarmproof.records.run.run_info import RunInfo
-
-#: A time is slow above so many times the earlier median. docs/measurements.md has the runs behind both figures.
-SLOWDOWN_FACTOR: Final = 5.0
-#: A busy machine multiplies a time of a few milliseconds, so a smaller rise is never slow.
-MIN_RISE_S: Final = 0.1
-
-
-def slow_above_s(usual_s: float, info: RunInfo) -> float:
-    """Return the bound for times whose median was `usual_s` before the faults."""
-    return max(usual_s + MIN_RISE_S, usual_s * (info.evidence.slowdown_factor or SLOWDOWN_FACTOR))
 
 
 class SlowStretch(NamedTuple):

@@ -5,7 +5,6 @@ import statistics
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cache, cached_property
-from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
@@ -13,14 +12,11 @@ from swarmproof.judge.limit_language.limits import AFTER, Limit, stored_limits
 from swarmproof.judge.limit_language.selectors import covered_requests, is_of_task
 from swarmproof.judge.outages.baseline import BY_CHANCE, IN_A_ROW, Counts, chance_of
 from swarmproof.judge.outages.request_timeline import BASELINE_S
-from swarmproof.judge.outages.slowdowns.comparison import slow_above_s
+from swarmproof.judge.outages.slowdowns.norms import RESPONSE_TIMES, baseline_begin, slow_above_s
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.measurements.bursts import Burst, Ending
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import OK
-
-#: The counts of users vary this much in a steady load.
-_SAME_LOAD: Final = 1.1
 
 
 def median_s(times: Histogram) -> float:
@@ -35,7 +31,7 @@ class Baseline:
         self._load, self.stop, self._spikes = requests.load, stop, spikes
         self.begin = max(int(requests.latency.span().begin_s), min(requests.latency.seconds(), default=stop))
         warm = math.ceil(requests.warm_s) if requests.warm_s < stop - 1 else 0
-        self.first = min(max((self.begin + stop) // 2, warm), stop - 1)
+        self.first = min(max(baseline_begin(self.begin, stop), warm), stop - 1)
         self._rates = [group for group in self._load.profile.groups if group.rate]
         # A rate adds users when the server is slow, and those are no higher load.
         paced = {name for group in self._rates for name in group.classes}
@@ -44,11 +40,13 @@ class Baseline:
 
     def _load_factor(self, at_s: int) -> float:
         """Return by which factor the rate or the users of a second exceed those of the baseline; 1 if they do not."""
-        factor = max(now / (usual or 1) for now, usual in zip(self._levels(at_s), self._usual_levels, strict=True))
-        return factor if factor > _SAME_LOAD and not any(at_s in spike for spike in self._spikes) else 1.0
+        if any(at_s in spike for spike in self._spikes):
+            return 1.0
+        levels = zip((usual or 1 for usual in self._usual_levels), self._levels(at_s), strict=True)
+        return max((now / usual for usual, now in levels if RESPONSE_TIMES.is_higher_load(usual, now)), default=1.0)
 
     def has_load_fallen(self, earlier: int, later: int) -> bool:
-        return any(_SAME_LOAD * now < was for was, now in zip(self._levels(earlier), self._levels(later), strict=True))
+        return any(map(RESPONSE_TIMES.is_higher_load, self._levels(later), self._levels(earlier)))
 
     @property
     def is_ramp(self) -> bool:
@@ -77,7 +75,7 @@ class ResponseTimes:
         self.before = self.ended_in(None, baseline.stop)
         late = self._when_warm()
         self.usual_s = median_s(late if late.total >= IN_A_ROW else self.before)
-        self.bound_s = min(slow_above_s(self.usual_s, requests.info), max_bound_s)
+        self.bound_s = slow_above_s(self.usual_s, requests.info, max_bound_s)
         self._abandoned: list[Burst] = []
         self.accepted_s = 0.0
         if any(self._has_long_waits(name) for name in names):  # the rest reads all bursts

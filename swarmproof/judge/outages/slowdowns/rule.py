@@ -17,20 +17,20 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.baseline import BY_CHANCE, LUCK, Counts
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
-from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, State, only_slows
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, only_slows
 from swarmproof.judge.outages.periods import MIN_FAILURES
 from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
 from swarmproof.judge.outages.request_timeline import BASELINE_S
 from swarmproof.judge.outages.slowdowns.comparison import (
-    SLOWDOWN_FACTOR,
     SlowStretch,
     excess,
     partly_slow_stretches,
-    slow_above_s,
     slow_stretches,
     total,
 )
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes, median_s
+from swarmproof.judge.outages.slowdowns.norms import RESPONSE_TIMES, SLOWDOWN_FACTOR, slow_above_s
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.records.loads.spikes import scheduled_spikes
 from swarmproof.records.measurements.histogram import merge
@@ -40,8 +40,6 @@ from swarmproof.records.run.spike_protocol import GRACE_S
 
 #: A slowdown that begins so long after the deadline is not the fault's.
 _UNRELATED_S: Final = 30
-#: Times fall if the median of a slowdown's last third is below this share of the previous third's.
-_FALLING: Final = 0.99
 #: Times rose in the baseline if the median of its later half is so many times that of the earlier.
 _RISING: Final = 1.5
 #: The machine has become busy if the share of time in which the generator is stalled has grown by this much.
@@ -55,8 +53,8 @@ def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
     # A spike near a fault has no impact, but what it leaves behind is not normal either.
     spikes = list(map(_seconds_of, scheduled_spikes(requests.load, requests.latency)))
     stop = min([impacts[0].first, *(spike.start for spike in spikes)])
-    spikes = [_seconds_of(impact.fault) for impact in impacts if impact.fault.traits.is_spike]
-    baseline = Baseline(requests, stop, spikes)
+    judged_spikes = [_seconds_of(impact.fault) for impact in impacts if impact.fault.traits.is_spike]
+    baseline = Baseline(requests, stop, judged_spikes)
     windows, slowed_until_s = [], 0.0
     for impact in impacts:
         if only_slows(impact.fault):
@@ -291,7 +289,7 @@ class _Window:
         proven_s = last - series.bound_s
         is_cut_short = normal_at is None and impact.next_s == math.inf
         is_late = proven_s > impact.deadline_s
-        members = series.members
+        members, earlier_s = series.members, series.median_s(seconds[-2 * third : -third])
         # It began when its first requests were sent. The second before may have had a few slow replies too.
         sent_s = seconds[0] - series.slow_median_s(seconds[0], seconds[0] + 1) - impact.begin_s
         return Slowdown(
@@ -306,8 +304,8 @@ class _Window:
             slow_share=round(stretch.counts.share, 4),
             has_load_fallen=self._baseline.has_load_fallen(self._first + 1, last),
             is_in_time=not (is_late or is_cut_short),
-            doubt=doubt or ("" if is_late else SlowdownDoubt.EARLY_END if is_cut_short else ""),
-            is_falling=series.median_s(seconds[-third:]) < _FALLING * series.median_s(seconds[-2 * third : -third]),
+            doubt=doubt or (SlowdownDoubt.EARLY_END if is_cut_short and not is_late else ""),
+            is_falling=RESPONSE_TIMES.is_falling(earlier_s, series.median_s(seconds[-third:])),
         )
 
     def _doubt(self, series: _Series, stretch: SlowStretch, slow_s: float) -> str:

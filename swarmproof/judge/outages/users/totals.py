@@ -7,7 +7,8 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.outages.detection import RELAPSE_S, Impact, State, UnservedUsers
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import RELAPSE_S, Impact, UnservedUsers
 from swarmproof.judge.outages.periods import STALLED, Incident
 from swarmproof.judge.outages.reconnects import earlier_overload
 from swarmproof.judge.outages.recovery import UserRecovery

@@ -12,7 +12,8 @@ from typing import NamedTuple
 from swarmproof.judge.case import Case
 from swarmproof.judge.history import read_history
 from swarmproof.judge.outages import periods
-from swarmproof.judge.outages.detection import Outage, State, UnservedUsers
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import UnservedUsers
 from swarmproof.judge.outages.recovery import RecoveryTime, Slowdown
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.generator_stalls import Stall
@@ -23,6 +24,7 @@ from swarmproof.records.service.interruptions import Interruption, InterruptionE
 from tests.ground_truth.simulator.scenario import READ
 from tests.ground_truth.simulator.user import CLASS
 from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.stated import outage_in
 
 #: The start of the load on the monotonic clock.
 START_S = 1000
@@ -96,16 +98,14 @@ def incident(begin_s, end_s=NEVER, symptom=periods.FAILED, name=READ, **fields):
     return replace(periods.Incident(name, symptom, *period, *period, end_s < NEVER), **fields)
 
 
-def outage(state, *incidents, **fields):
-    found = Outage(state, 0, [], is_exact=True, has_ended=all(part.has_ended for part in incidents))
-    found.set_incidents(incidents, 0)
-    return replace(found, **fields)
+BRIEF = outage_in(State.WORKS, incident(10, 12))
+LATE = outage_in(State.FAILS, incident(10, 25))
+DOWN = outage_in(State.FAILS, incident(10))
+UNDECIDED = outage_in(State.OPEN, incident(10))
 
 
-BRIEF = outage(State.WORKS, incident(10, 12))
-LATE = outage(State.FAILS, incident(10, 25))
-DOWN = outage(State.FAILS, incident(10))
-UNDECIDED = outage(State.OPEN, incident(10))
+def undecided(**facts):
+    return outage_in(State.OPEN, incident(10), **facts)
 
 
 def slowdown(name=READ, **fields):

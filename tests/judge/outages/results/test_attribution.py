@@ -6,21 +6,23 @@ import pytest
 
 from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.deadline import recovery_deadline
-from swarmproof.judge.outages.detection import Impact, State
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import Impact
 from swarmproof.judge.outages.recovery import Imprecision, length_text, recovery_lines
 from swarmproof.judge.outages.recovery_times import attributed, for_clients, recovery_from
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 from swarmproof.records.run.run_info import Absence, RunInfo
 from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.judge.outages.results.cases import BRIEF, NEVER, START_S, fault, incident, ns, outage, slowdown
+from tests.judge.outages.results.cases import BRIEF, NEVER, START_S, fault, incident, ns, slowdown
+from tests.judge.outages.stated import outage_in
 from tests.judge.outages.test_affected import target
 
 ROLLING = "rolling-restart"
 ECHO, TOGGLE = "envelope echo", "f00d toggle"
 SERVERS = Clients({"targets": [target("envelope", 1), target("f00d", 2)]}, [ECHO, TOGGLE])
 #: The last failure was at 12 s, and the next request at 14 s.
-SPARSE = outage(State.WORKS, incident(10, 14, last_s=START_S + 12))
-HEALTHY = outage(State.WORKS)
+SPARSE = outage_in(State.WORKS, incident(10, 14, last_s=START_S + 12))
+HEALTHY = outage_in(State.WORKS)
 
 
 def impact(found, at_s=10, kind="kill", victim="db", **fields):
@@ -38,7 +40,7 @@ def impact(found, at_s=10, kind="kill", victim="db", **fields):
         (impact({f"GET {RARE_NAMES}": SPARSE}), 4, Imprecision.RARE_REQUESTS, ""),
         (impact({READ: replace(SPARSE, is_exact=False)}), 4, Imprecision.WHOLE_SECONDS, READ),
         (
-            impact({READ: outage(State.WORKS, incident(10, 14, unobserved_since_s=START_S + 12))}),
+            impact({READ: outage_in(State.WORKS, incident(10, 14, unobserved_since_s=START_S + 12))}),
             4,
             Imprecision.STALL,
             READ,
@@ -60,7 +62,7 @@ def impact(found, at_s=10, kind="kill", victim="db", **fields):
             READ,
         ),
         (
-            impact({READ: SPARSE, WRITE: outage(State.WORKS, incident(15, 16))}, kind=ROLLING),
+            impact({READ: SPARSE, WRITE: outage_in(State.WORKS, incident(15, 16))}, kind=ROLLING),
             4,
             Imprecision.RARE_REQUESTS,
             READ,
@@ -76,7 +78,7 @@ def troubled(trouble, at_s, victim, until_s=20):
     """Return the impact of a fault after which the clients of the envelope server had trouble."""
     found = impact({ECHO: HEALTHY, TOGGLE: HEALTHY}, at_s, victim=victim)
     getattr(found, trouble)[ECHO] = {
-        "outages": outage(State.WORKS, incident(at_s, until_s)),
+        "outages": outage_in(State.WORKS, incident(at_s, until_s)),
         "harmed_until_s": START_S + until_s,
         "user_bounds_s": (0, until_s - at_s),
         "slowdowns": slowdown(ECHO)[ECHO],
@@ -101,7 +103,7 @@ def test_a_lasting_slowdown_counts_for_the_first_fault():
 
 
 def test_the_clients_of_another_server_show_no_recovery():
-    assert times_s(impact({ECHO: HEALTHY, TOGGLE: outage(State.UNTRIED)}, victim="f00d")) == [None]
+    assert times_s(impact({ECHO: HEALTHY, TOGGLE: outage_in(State.UNTRIED)}, victim="f00d")) == [None]
 
 
 def clients_of(*targets, host="tcp://127.0.0.1:1", tables=(), names=("kv put",), **facts):

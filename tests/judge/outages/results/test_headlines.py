@@ -1,11 +1,10 @@
 """Which fact leads the liveness check after a fault, and what it lists as not checked."""
 
-from dataclasses import replace
-
 import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.periods import FAILED, TOO_RARE
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
@@ -30,19 +29,20 @@ from tests.judge.outages.results.cases import (
     incident,
     ns,
     observe,
-    outage,
     recorded,
     recovery_time,
     scheduled,
     slowdown,
+    undecided,
     unexplained,
     unserved,
     with_impact,
 )
+from tests.judge.outages.stated import outage_in
 from tests.judge.outages.test_affected import target
 
 TWO_OF_FIVE = {"unserved": [unserved()], "users": UserRecovery(present=5, unserved=2)}
-UNTRIED = outage(State.UNTRIED)
+UNTRIED = outage_in(State.UNTRIED)
 FAILING = Sent(fails=(10, NEVER))
 
 
@@ -80,7 +80,7 @@ def test_a_tolerated_outage_leads_before_a_tolerated_slowdown():
 
 def test_a_recovery_from_an_earlier_fault_does_not_describe_the_later_one():
     case = recorded(Sent(fails=(3, 8)), faults=[fault(3, 4), fault(15, 17)])
-    with_impact(case, {READ: outage(State.OPEN, has_stall_at_deadline=True)})
+    with_impact(case, {READ: outage_in(State.WORKS, has_stall_at_deadline=True)})
     assert checked(case).headline.next_step == REPEAT_WITHOUT_STALLS
 
 
@@ -99,16 +99,17 @@ def test_a_rare_name_that_only_fails_is_named_beside_one_that_is_down(write, tol
 
 
 @pytest.mark.parametrize(
-    ("names", "reason", "fact"),
+    ("names", "doubts", "fact"),
     [
-        ([READ], "failed 7 times", "7 times"),
-        ([READ, WRITE], "failed 7 times", "80 of their 80"),
-        ([READ, WRITE], "", "18 s"),
+        ([READ], (incident(23, doubt=Doubt(DoubtKind.LAST_REQUESTS_FAILED, 7, 9)),), "7 of its last 9"),
+        ([READ, WRITE], (incident(23, doubt=Doubt(DoubtKind.LAST_REQUESTS_FAILED, 7, 9)),), "80 of their 80"),
+        ([READ, WRITE], (), "18 s"),
     ],
 )
-def test_the_count_of_one_name_is_not_given_for_several(names, reason, fact):
+def test_the_count_of_one_name_is_not_given_for_several(names, doubts, fact):
     case = recorded(*(FAILING._replace(name=name) for name in names))
-    assert fact in checked(with_impact(case, dict.fromkeys(names, replace(DOWN, reason=reason)))).reason
+    down = outage_in(State.FAILS, incident(10), doubts=doubts)
+    assert fact in checked(with_impact(case, dict.fromkeys(names, down))).reason
 
 
 @pytest.mark.parametrize(
@@ -142,7 +143,7 @@ def test_the_row_of_a_name_has_the_worse_of_its_outage_and_its_slowdown(found, s
 
 
 def test_the_row_of_a_name_says_what_the_script_omitted():
-    found = replace(UNDECIDED, script_cause=ScriptCause(Omission.DIAL, START_S + 12))
+    found = undecided(script_cause=ScriptCause(Omission.DIAL, START_S + 12))
     assert checked(with_impact(recorded(), {READ: found})).evidence["requests"][0]["script_omitted"] == "dial"
 
 

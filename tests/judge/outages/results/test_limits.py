@@ -6,7 +6,8 @@ import pytest
 
 from swarmproof.judge import UNKNOWN, VALID
 from swarmproof.judge.checks.availability import outages
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.message_ages import bursts_without_ages, names_with_ages
 from swarmproof.judge.outages.periods import FAILED, HUNG, SILENT
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
@@ -22,21 +23,21 @@ from tests.judge.outages.results.cases import (
     BRIEF,
     NEVER,
     START_S,
-    UNDECIDED,
     Sent,
     fault,
     incident,
     ns,
-    outage,
     recorded,
     recovery_time,
     slowdown,
+    undecided,
     unserved,
     with_impact,
     with_incidents,
 )
+from tests.judge.outages.stated import outage_in
 
-DOUBT = "was unusual"
+DOUBT = Doubt(DoubtKind.UNRECORDED)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +70,7 @@ def test_users_can_show_an_outage_that_the_requests_leave_in_doubt():
     [
         ({"unserved": [unserved()], "users": UserRecovery(present=5, unserved=2)}, "2 of 5 users"),
         ({"slowdowns": slowdown()}, "still slow"),
-        ({"outages": {READ: outage(State.UNTRIED)}}, "not measured"),
+        ({"outages": {READ: outage_in(State.UNTRIED)}}, "not measured"),
     ],
 )
 def test_a_missing_recovery_time_has_its_reason(impact, remark):
@@ -77,9 +78,10 @@ def test_a_missing_recovery_time_has_its_reason(impact, remark):
     assert (recovery.seconds, remark in recovery.remark) == (None, True)
 
 
-@pytest.mark.parametrize(("state", "after_s"), [(State.WORKS, 2), (State.OPEN, None)])
-def test_an_unproven_recovery_has_no_time(state, after_s):
-    recovery = recovery_time(with_impact(recorded(), {READ: replace(BRIEF, state=state)}))
+@pytest.mark.parametrize(("is_hidden", "after_s"), [(False, 2), (True, None)])
+def test_an_unproven_recovery_has_no_time(is_hidden, after_s):
+    found = outage_in(State.WORKS, incident(10, 12), has_stall_at_deadline=is_hidden)
+    recovery = recovery_time(with_impact(recorded(), {READ: found}))
     assert (recovery.after_s, recovery.faults[0].after_s, list(recovery.users)) == (after_s, 2, [])
 
 
@@ -91,7 +93,7 @@ def test_a_rolling_fault_has_no_moment_to_count_timeouts_from(kind, timed_out_s)
 
 @pytest.mark.parametrize(("relapse_s", "first_after_s"), [(13, 0), (16, 2)])
 def test_a_first_recovery_counts_if_it_lasted(relapse_s, first_after_s):
-    found = outage(State.WORKS, incident(10, 12), incident(relapse_s, 18))
+    found = outage_in(State.WORKS, incident(10, 12), incident(relapse_s, 18))
     assert recovery_time(with_impact(recorded(), {READ: found})).first_after_s == first_after_s
 
 
@@ -127,9 +129,9 @@ def test_held_connections_have_no_recovery_to_measure_without_a_fault():
     ],
 )
 def test_the_script_excuses_a_missed_limit_only_if_all_else_met_it(kind, found, is_excused):
-    prolonged = replace(UNDECIDED, script_cause=ScriptCause(Omission.DIAL, START_S + 12))
+    prolonged = undecided(script_cause=ScriptCause(Omission.DIAL, START_S + 12))
     case = recorded(faults=[fault(10, 20, kind)])
-    with_impact(case, {READ: outage(State.WORKS, incident(18, 20)), WRITE: prolonged})
+    with_impact(case, {READ: outage_in(State.WORKS, incident(18, 20)), WRITE: prolonged})
     assert bool(outages.why_script_may_miss(with_incidents(case, *found), lambda took_s: took_s < 5)) == is_excused
 
 

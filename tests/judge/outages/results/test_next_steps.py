@@ -7,8 +7,9 @@ import pytest
 from swarmproof.core.message import SEE_EXAMPLES
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
 from swarmproof.judge.checks.availability import outages
-from swarmproof.judge.outages.detection import State
-from swarmproof.judge.outages.periods import STALLED
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.periods import SILENT, STALLED
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
 from swarmproof.records.measurements.roles import Role
@@ -27,18 +28,20 @@ from tests.judge.outages.results.cases import (
     fault,
     incident,
     ns,
-    outage,
     recorded,
     scheduled,
     slowdown,
+    undecided,
     unserved,
     with_impact,
 )
+from tests.judge.outages.stated import outage_in
 
 #: The run had no run time, and ended its load by itself.
 AUTOMATIC = {"ending": {"cap_s": 60}}
 REPEATED = {"plan": {"fault": [{"every": "20s"}]}}
 QUIET = incident(10, symptom=STALLED)
+CEASED = undecided(doubts=(incident(10, symptom=SILENT, doubt=Doubt(DoubtKind.UNRECORDED)),))
 
 
 def advice(case):
@@ -74,16 +77,19 @@ def test_the_advice_for_a_longer_load_changes_what_ended_it(run, step):
     ("found", "fact"),
     [
         (replace(UNDECIDED, failed=3), SEE_EXAMPLES),
-        (replace(UNDECIDED, script_cause=ScriptCause(Omission.TIMEOUT, 0)), "a timeout well below 10 s"),
-        (replace(UNDECIDED, script_cause=ScriptCause(Omission.CALLS, 0)), "showed no recovery in time"),
-        (replace(UNDECIDED, has_planned_silence=True), "that class work until"),
-        (replace(UNDECIDED, may_be_idle=True), "sent_at"),
-        (replace(UNDECIDED, has_ceased=True), "script no longer sends"),
-        (outage(State.OPEN, QUIET), "these streams"),
-        (outage(State.OPEN), "it still hung"),
+        (undecided(script_cause=ScriptCause(Omission.TIMEOUT, 0)), "a timeout well below 10 s"),
+        (undecided(script_cause=ScriptCause(Omission.CALLS, 0)), "showed no recovery in time"),
+        (undecided(has_planned_silence=True), "that class work until"),
+        (undecided(may_be_idle=True), "sent_at"),
+        (CEASED, "script no longer sends"),
+        (outage_in(State.OPEN, QUIET), "these streams"),
+        (outage_in(State.OPEN), "it still hung"),
         (DOWN, "why it still fails"),
-        (outage(State.FAILS, incident(10, 12), QUIET), "these streams"),
-        (outage(State.FAILS, QUIET, reason="failed 7 times"), "7 times"),
+        (outage_in(State.FAILS, incident(10, 12), QUIET), "these streams"),
+        (
+            outage_in(State.FAILS, QUIET, doubts=(incident(23, doubt=Doubt(DoubtKind.LAST_REQUESTS_FAILED, 7, 9)),)),
+            "7 of its last 9",
+        ),
         (replace(DOWN, stuck_since_s=START_S + 11), "timeout="),
     ],
 )
@@ -93,7 +99,7 @@ def test_the_advice_follows_from_the_symptom(found, fact):
 
 @pytest.mark.parametrize("has_ceased", [False, True])
 def test_pushes_that_ceased_point_to_the_server(has_ceased):
-    case = with_impact(recorded(Sent(TICK, role=Role.PUSH)), {TICK: replace(UNDECIDED, has_ceased=has_ceased)})
+    case = with_impact(recorded(Sent(TICK, role=Role.PUSH)), {TICK: CEASED if has_ceased else UNDECIDED})
     assert ("stopped pushing" in advice(case)) == has_ceased
 
 
@@ -111,7 +117,7 @@ def test_pushes_that_ceased_with_a_reconnection_point_to_the_subscription(user_c
     times = [START_S + min(10, end_s)] * 3 + [START_S + end_s]
     lost = Interruption(user_class, InterruptionKind.CONNECTION, "rpc listen", ending, *times)
     case.latency.evidence.interruptions.add_ended(lost)
-    step = advice(with_impact(case, {TICK: replace(UNDECIDED, has_ceased=True)}))
+    step = advice(with_impact(case, {TICK: CEASED}))
     assert ("on_connect" in step, "stopped pushing" in step) == (is_advised, not is_advised)
 
 
@@ -145,7 +151,7 @@ def test_overload_excuses_a_late_recovery_only_after_a_relapse(has_resumed, verd
 
 
 def test_an_outage_is_observed_from_when_it_began():
-    (found,) = outages.of_impacts(with_impact(recorded(), {READ: outage(State.WORKS, incident(11, 13))}))
+    (found,) = outages.of_impacts(with_impact(recorded(), {READ: outage_in(State.WORKS, incident(11, 13))}))
     assert (found.kind, found.from_ns, found.to_ns) == (kinds.OUTAGE, ns(11), ns(13))
 
 

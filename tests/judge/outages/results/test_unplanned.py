@@ -5,6 +5,7 @@ import pytest
 from swarmproof.judge import kinds
 from swarmproof.judge.checks.availability import outages
 from swarmproof.judge.outages.charts import MAX_PERIODS
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT, STALLED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
@@ -25,7 +26,7 @@ from tests.judge.outages.results.cases import (
 )
 
 CALL = "rpc call"
-DOUBT = "was unusual"
+DOUBT = Doubt(DoubtKind.UNRECORDED)
 
 
 def observed(case, found):
@@ -43,9 +44,9 @@ def observed(case, found):
         (incident(15), kinds.LASTING_OUTAGE, "deadline of 10 s"),
         (incident(25, series_s=START_S + 5), kinds.LASTING_OUTAGE, "on and off for 25.0 s"),
         (incident(15, symptom=IDLE), kinds.OPEN_OUTAGE, "stalled or idle"),
-        (incident(5, 8, SILENT, doubt=DOUBT), kinds.SILENCE, DOUBT),
+        (incident(5, 8, SILENT, doubt=DOUBT), kinds.SILENCE, DOUBT.text),
         (incident(15, symptom=SILENT, doubt=DOUBT), kinds.OPEN_OUTAGE, "timeout"),
-        (incident(15, symptom=SILENT, doubt=DOUBT, was_tried=False), kinds.SILENCE, DOUBT),
+        (incident(15, symptom=SILENT, doubt=DOUBT, was_tried=False), kinds.SILENCE, DOUBT.text),
         (incident(15, doubt=DOUBT), kinds.OPEN_OUTAGE, "failures{"),
     ],
 )

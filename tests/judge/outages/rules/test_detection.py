@@ -4,14 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.outages.detection import (
-    Outage,
-    State,
-    UnservedUsers,
-    examine,
-    only_slows,
-    waits_after_fault,
-)
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import Outage, UnservedUsers, examine, only_slows, waits_after_fault
 from swarmproof.judge.outages.periods import IDLE, STALLED
 from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
@@ -82,7 +76,7 @@ def test_a_rolling_fault_is_charged_with_its_longest_outage_or_slowdown():
 
 
 def test_only_the_parts_after_the_fault_count_and_a_suspicion_proves_nothing():
-    outage = Outage(State.WORKS, 0, [])
+    outage = Outage()
     outage.set_incidents([incident(5, 8), incident(9, 12), incident(15, 16, is_suspicion=True)], 10)
     assert (outage.periods, outage.proven_until_s) == ([(10, 12), (15, 16)], 12)
 
@@ -90,7 +84,7 @@ def test_only_the_parts_after_the_fault_count_and_a_suspicion_proves_nothing():
 @pytest.mark.parametrize(("periods", "is_exact"), [([], True), ([(10, 12)], False)])
 def test_whole_seconds_matter_only_for_a_name_with_an_outage(periods, is_exact):
     impact = examined(Trace().down(10, 12))
-    impact.outages[WRITE] = Outage(State.WORKS, 0, periods, is_exact=False)
+    impact.outages[WRITE] = Outage(periods=periods, is_exact=False)
     assert impact.is_exact == is_exact
 
 
@@ -193,7 +187,7 @@ def test_a_request_that_a_stall_of_the_generator_held_up(sent_s, outcome, failed
 
 @pytest.mark.parametrize(("faults", "is_hidden"), [(TWO_FAULTS[:1], True), (TWO_FAULTS, False)])
 def test_a_stall_hides_a_deadline_unless_the_next_fault_has_replaced_that(faults, is_hidden):
-    assert outage_of(one_user(11, 13, faults=faults, stalls=[(11, 24)])).has_stall_at_deadline == is_hidden
+    assert outage_of(one_user(11, 13, faults=faults, stalls=[(11, 24)])).facts.has_stall_at_deadline == is_hidden
 
 
 @pytest.mark.parametrize(

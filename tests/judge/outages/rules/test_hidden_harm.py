@@ -74,7 +74,7 @@ def test_a_queue_that_still_answers_does_not_hang():
 def test_a_request_that_was_overtaken_is_not_silent_either(is_waiting):
     trace = Trace(55).ok(1, 11)
     (doubt,) = unended(trace.hang(10.2) if is_waiting else trace)
-    assert ("waited for a reply" in doubt.doubt) == is_waiting
+    assert ("waited for a reply" in doubt.sign_text) == is_waiting
 
 
 def with_one_user(*requests, since_s=0, takes_s=0.005):

@@ -4,7 +4,8 @@ import math
 
 import pytest
 
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.impact import Outages, add_outages
 from swarmproof.judge.outages.periods import STALLED
 from swarmproof.judge.outages.subjects import ALL_NAMES
@@ -31,7 +32,7 @@ def states(trace, *known):
 
 
 def doubt(name, **fields):
-    return incident(23, 29, name, doubt="failed in 5 of its last 9 requests", has_ended=False, **fields)
+    return incident(23, 29, name, doubt=Doubt(DoubtKind.LAST_REQUESTS_FAILED, 7, 9), has_ended=False, **fields)
 
 
 @pytest.mark.parametrize(
@@ -129,7 +130,7 @@ def test_a_name_that_had_resumed_is_untried_if_others_failed_for_longer_and_stop
         (incident(11, 16, WRITE, has_ended=False), False),
         (incident(11, 16, WRITE, STALLED), False),
         (incident(11, 16, WRITE, is_suspicion=True), False),
-        (incident(11, 16, WRITE, doubt="may be ordinary"), False),
+        (incident(11, 16, WRITE, doubt=Doubt(DoubtKind.LAST_REQUESTS_FAILED, 7, 9)), False),
     ],
 )
 def test_a_proven_outage_that_began_in_the_fault_and_ended_in_time_belongs_to_it(known, is_added):
@@ -192,7 +193,7 @@ def test_calls_that_raise_unreported_delay_the_recovery(second, settings, recove
 def test_a_planned_pause_hides_whether_a_failing_name_met_the_deadline(rest, next_s, state):
     trace = Trace(faults=[(10, 12), (next_s, 29)]).schedule({READ: "2 for 10s, 0 for 15s, 2"})
     outage = impact_of(rest(trace.ok(1, 10))).outages[READ]
-    assert (outage.state, outage.has_planned_silence) == (state, state is State.OPEN)
+    assert (outage.state, outage.facts.has_planned_silence) == (state, state is State.OPEN)
 
 
 @pytest.mark.parametrize(("healed_s", "unrecovered"), [(29, []), (30.5, [READ])])

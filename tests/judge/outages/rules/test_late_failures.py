@@ -5,7 +5,9 @@ from dataclasses import replace
 import pytest
 
 from swarmproof.judge.outages.closing import weigh_late_failures
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.decision.facts import Facts
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.periods import HUNG
 from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.simulator.scenario import READ, WRITE
@@ -19,7 +21,7 @@ RESUMED = {"has_resumed": True}
 SCATTERED = ("w" * 10).join("RRR")
 
 
-def weighed(before, after, *, missed="R", hung_s=0, **fields):
+def weighed(before, after, *, missed="R", hung_s=0, is_late=True, **fields):
     """Return the outage of the reads. The patterns are those before the fault and after the deadline."""
     trace = Trace()
     times_s = [22.1 + number / 4 for number in range(len(after))]
@@ -28,7 +30,8 @@ def weighed(before, after, *, missed="R", hung_s=0, **fields):
     requests, (impact,) = (trace.hang(hung_s) if hung_s else trace).windows()
     for letter in missed:
         part = incident(times_s[after.index(letter)], times_s[after.rindex(letter)])
-        outage = Outage(State.FAILS, 0, [], has_ended=after.endswith(letter.lower()), incidents=[part])
+        has_ended = is_late and after.endswith(letter.lower())
+        outage = Outage(Facts(is_late=is_late, was_seen_to_end=has_ended), incidents=[part])
         impact.outages[NAMES[letter.lower()]] = replace(outage, **fields)
 
     def timeline(*names):
@@ -70,12 +73,12 @@ def weighed(before, after, *, missed="R", hung_s=0, **fields):
         ("rrRrr", "RRRr", {"incidents": [incident(22.1, 22.6, symptom=HUNG)]}, CERTAIN),
         # The closing window has convicted it of timeouts, which are dated when they were sent.
         ("rrRrr", "RRRr", {"incidents": [incident(15, 19)]}, CERTAIN),
-        ("rrRrr", "RRRr", {"state": State.OPEN}, OPEN),
+        ("rrRrr", "RRRr", {"is_late": False}, OPEN),
     ],
 )
 def test_late_failures_are_weighed_against_the_ordinary_ones(before, after, more, expected):
     outage = weighed(before, after, **more)
-    assert (outage.state, outage.chance > 0) == expected
+    assert (outage.state, outage.facts.late_chance > 0) == expected
 
 
 def test_ordinary_failures_are_no_part_of_the_outage():

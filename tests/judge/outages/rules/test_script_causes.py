@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.reconnects import Omission, earlier_overload, is_overloaded, script_cause
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.refused_calls import UNNAMED

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.impact import beside_faults
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import UserRecovery
@@ -13,6 +13,7 @@ from tests.ground_truth.simulator.crowd import Crowd
 from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.ground_truth.simulator.trace import Trace, incident, silence
 from tests.ground_truth.simulator.user import LISTEN, TICK
+from tests.judge.outages.stated import outage_in
 from tests.judge.outages.users.test_fates import shopper
 
 
@@ -22,10 +23,8 @@ def is_reported(found, trace=None, **fields):
     return list(beside_faults([found], [replace(impact, **fields)], requests)) == [found]
 
 
-def outage(state=State.WORKS, until_s=14, **fields):
-    found = Outage(state, 0, [], **fields)
-    found.set_incidents([incident(10, until_s)], 10)
-    return found
+def outage(state=State.WORKS, until_s=14):
+    return outage_in(state, incident(10, until_s))
 
 
 @pytest.mark.parametrize(
@@ -38,7 +37,7 @@ def outage(state=State.WORKS, until_s=14, **fields):
         (incident(11, 16), {WRITE: outage()}, True),
         (silence(11, 16), {WRITE: outage()}, False),  # users take a moment to get to its step
         (silence(11, 20), {READ: outage()}, True),
-        (silence(11, 30, has_ended=False), {READ: outage(State.OPEN, has_ended=False)}, False),
+        (silence(11, 30, has_ended=False), {READ: outage(State.OPEN)}, False),
         (incident(11, 14, has_ended=False), {READ: outage()}, True),
         (incident(11, 14, has_ended=False), {READ: outage(State.UNTRIED)}, False),
         (incident(11, 30, has_ended=False), {READ: outage(State.UNTRIED)}, True),

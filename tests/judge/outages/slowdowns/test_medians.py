@@ -3,11 +3,12 @@
 import pytest
 
 from swarmproof.judge.outages.baseline import Counts
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
 from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
 from swarmproof.judge.outages.subjects import ALL_NAMES
 from swarmproof.records.measurements.latency import OK
+from tests.judge.outages.stated import outage_in
 from tests.judge.outages.users.rows import NEW, ORDER, run
 
 
@@ -64,7 +65,7 @@ def test_one_second_before_the_fault_is_a_baseline():
 
 @pytest.mark.parametrize(("state", "names"), [(State.OPEN, [NEW]), (State.FAILS, [])])
 def test_only_a_proven_outage_takes_the_place_of_a_slowdown(state, names):
-    outages = {NEW: Outage(state, 0, [], has_ended=False)}
+    outages = {NEW: outage_in(state, was_seen_to_end=False)}
     assert list(slowdowns(replies(1, 10, 0.01) + replies(12, 40, 0.5), outages=outages)) == names
 
 

@@ -4,6 +4,7 @@ import math
 
 import pytest
 
+from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import FAILED, HUNG, STALLED, failures_within, narrowed, outages_around
 from tests.judge.outages.timelines.records import (
     OTHER,
@@ -75,7 +76,7 @@ def test_only_the_last_range_of_seconds_includes_the_failures_after_the_load():
 
 
 def test_a_doubtful_outage_has_no_least_length():
-    assert [incident(5, 8, doubt=doubt).at_least_s for doubt in ("", "fell silent")] == [3, 0]
+    assert [incident(5, 8, doubt=doubt).at_least_s for doubt in (None, Doubt(DoubtKind.UNRECORDED))] == [3, 0]
 
 
 @cases(

@@ -248,7 +248,7 @@ def test_a_final_silence_lasts_until_the_end_of_the_load():
     },
 )
 def test_a_silence_names_what_happened_meanwhile(part, cause):
-    assert cause in silence_of([BUSY, part]).doubt
+    assert cause in silence_of([BUSY, part]).sign_text
 
 
 @pytest.mark.parametrize(

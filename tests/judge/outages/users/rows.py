@@ -9,7 +9,8 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.decision.facts import Facts
+from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.impact import windows_of
 from swarmproof.judge.outages.periods import FAILED as FAILURES
 from swarmproof.judge.outages.periods import Incident
@@ -70,8 +71,8 @@ def served(row, at_s=None, **fields):
     return replace(row, is_primary=False, activity=Activity.BUSY, **ended | fields)
 
 
-def outage(until_s, *, has_ended=True, **fields):
-    found = Outage(State.WORKS if has_ended else State.FAILS, 10, [], has_ended=has_ended, **fields)
+def outage(until_s, *, has_ended=True, **facts):
+    found = Outage(Facts(is_late=not has_ended, was_seen_to_end=has_ended, **facts), failed=10)
     found.set_incidents([Incident(ORDER, FAILURES, 10, until_s, 10, until_s, has_ended)], 10)
     return found
 

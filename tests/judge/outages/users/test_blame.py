@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from swarmproof.judge.checks.availability import liveness
-from swarmproof.judge.outages.detection import State
+from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.ending import awaited
 from swarmproof.judge.outages.periods import HUNG, SILENT
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID

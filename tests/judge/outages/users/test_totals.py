@@ -2,13 +2,15 @@
 
 import pytest
 
-from swarmproof.judge.outages.detection import Outage, State
+from swarmproof.judge.outages.decision.rule import State
+from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.users.progress import ordinary_steps
 from swarmproof.judge.outages.users.totals import redirected_senders
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.run.fault_traits import UNPLANNED
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
+from tests.judge.outages.stated import outage_in
 from tests.judge.outages.users.rows import (
     NEW,
     ORDER,
@@ -26,7 +28,7 @@ from tests.judge.outages.users.rows import (
 )
 
 SERIES = served(failures(10, 15, 6), 20)
-WORKS = Outage(State.WORKS, 0, [])
+WORKS = Outage()
 
 
 @cases(
@@ -98,7 +100,7 @@ def test_a_script_that_keeps_a_dead_connection_is_blamed_only_for_a_long_outage(
     {
         "unseen": (run(served(no_pushes(10, 15)), outages={TICK: WORKS}), [(0, 6)]),
         "already measured": (run(served(no_pushes(10, 15)), outages={TICK: outage(13)}), [(0, 3)]),
-        "not recovered": (run(served(no_pushes(10, 15)), outages={TICK: Outage(State.OPEN, 0, [])}), []),
+        "not recovered": (run(served(no_pushes(10, 15)), outages={TICK: outage_in(State.OPEN)}), []),
         "lost for one user": (run(no_pushes(10, 39), outages={TICK: WORKS}), []),
         "a request": (run(served(wait(10, 15)), outages={ORDER: WORKS}), []),
     }

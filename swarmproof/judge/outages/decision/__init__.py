@@ -1,0 +1,6 @@
+"""Whether one request name recovered from one fault, and why.
+
+doubts  what was seen that may or may not be an outage
+facts   what the passes over the requests record about the name
+rule    the one function that turns these into a state and a reason
+"""
