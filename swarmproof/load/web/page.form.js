@@ -5,16 +5,11 @@
 "use strict";
 
 (() => {
+  const element = swarmproofElement;
   window.templateArgs.extra_options = {};
 
   // Locust converts the names back when it submits them.
   const camelCase = (name) => name.replace(/_([a-z0-9])/g, (_, letter) => letter.toUpperCase());
-
-  function element(tag, properties, ...children) {
-    const node = Object.assign(document.createElement(tag), properties);
-    node.append(...children);
-    return node;
-  }
 
   function control({ value, choices, is_multiple: multiple, is_secret: isSecret }) {
     if (typeof value === "boolean") return element("input", { type: "checkbox", checked: value });

@@ -6,13 +6,14 @@
 "use strict";
 
 (() => {
+  const element = swarmproofElement;
   const EVERY_MS = 2000;
   const ANSWER_WITHIN_MS = 30000;
   const isOurs = ({ key }) => key.startsWith("swarmproof-");
   const keys = new Map((window.templateArgs.extended_tabs ?? []).filter(isOurs).map(({ title, key }) => [title, key]));
   window.templateArgs.extended_tables = window.templateArgs.extended_tables?.filter((table) => !isOurs(table));
 
-  const panel = Object.assign(document.createElement("div"), { className: "swarmproof", id: "swarmproof-panel" });
+  const panel = element("div", { className: "swarmproof", id: "swarmproof-panel" });
   const folds = new Map(); // key of a table -> whether the reader has opened it
   const times = new Map(); // key of a fault -> its time by this browser's clock
   let title = ""; // of the selected tab
@@ -21,12 +22,6 @@
   async function get(path) {
     const answer = await fetch(`./swarmproof/${path}`, { cache: "no-store", signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
     return answer.json();
-  }
-
-  function element(tag, properties, ...children) {
-    const node = Object.assign(document.createElement(tag), properties);
-    node.append(...children);
-    return node;
   }
 
   async function tables(key) {

@@ -61,6 +61,7 @@ ASSETS: Final = {
     "page.js": "text/javascript",
     "page.actions.js": "text/javascript",
     "page.charts.js": "text/javascript",
+    "page.dom.js": "text/javascript",
     "page.elements.js": "text/javascript",
     "page.examples.js": "text/javascript",
     "page.form.js": "text/javascript",
@@ -92,6 +93,7 @@ _BAR: Final = (
 _FORM_AND_TABS: Final = (
     '<link rel="stylesheet" href="./swarmproof/asset/locust_tables.css">'
     '<script src="./swarmproof/asset/locust_tables.js"></script>'
+    '<script src="./swarmproof/asset/page.dom.js"></script>'
     '<script src="./swarmproof/asset/page.tabs.js"></script>'
     '<script src="./swarmproof/asset/page.form.js"></script>'
 )
