@@ -40,7 +40,7 @@ from swarmproof.records.measurements.evidence import note_loss
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, NO_RESPONSE, OK
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
-from swarmproof.records.service.control_counts import control_counts
+from swarmproof.records.service.control_counts import UnaskedReply, control_counts
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import note_failure
@@ -62,7 +62,7 @@ _ROUNDING_NS: Final = 1_000
 _MAX_EVENT_DELAY_NS: Final = 60_000_000_000
 #: Callers of Locust's statistics whose requests are recorded elsewhere, and how far up they are looked for: a plugin
 #: may have wrapped the method.
-_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "Recording.stray", "fail_afterwards"})
+_RECORDING_CALLERS: Final = frozenset({STATISTICS_LISTENER, "Tally.record_few", "fail_afterwards"})
 _CALLERS_SEARCHED: Final = 4
 _LOCUST_RESPONSES: Final = (FastResponse, ResponseContextManager)
 #: What Locust's HTTP clients return, with the status 0, if no response came.
@@ -253,9 +253,12 @@ class LoggedRequests:
         rows = self._stats.errors
         known = len(rows)
         self._log_error(method, row_name, shown)
-        control_counts.locust_failures += caller != "Recording.stray"  # an unasked reply belongs to no request
+        belongs_to_request = not isinstance(error, UnaskedReply)
+        control_counts.locust_failures += belongs_to_request
         if len(rows) > known:
             self._fold_newest(rows)
+        if not belongs_to_request:
+            return
         if caller in {"", "fail_afterwards"}:  # these fire no event
             failure_examples.add(method, name, error)
         if not caller:

@@ -50,7 +50,7 @@ from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_
 from swarmproof.records.measurements.roles import CONNECT, LISTEN, Role
 from swarmproof.records.recorder import Recorded, recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, LATE_REPLY, UNRETURNED_IDS
-from swarmproof.records.service.control_counts import control_counts
+from swarmproof.records.service.control_counts import UnaskedReply, control_counts
 from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.records.service.rhythm import LONG_NS
 from swarmproof.records.service.user_service import UserService
@@ -582,7 +582,7 @@ class Recording:
             text = f"a {self.request_type} reply came after its request had timed out"
             recorder.evidence.observe(LATE_REPLY, self.request_type, text)
         if not stray.request_fails and stray.kind not in violations.INFORMATIONAL:
-            self._environment.stats.log_error(self.request_type, UNASKED, stray.kind)
+            self._environment.stats.log_error(self.request_type, UNASKED, UnaskedReply(stray.kind))
 
 
 def ends_a_user(error: BaseException) -> bool:

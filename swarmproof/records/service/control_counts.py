@@ -10,6 +10,12 @@ from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final
 
 
+class UnaskedReply(str):
+    """The text of an error in Locust's table that belongs to no request, and so is none of `locust_failures`."""
+
+    __slots__ = ()
+
+
 @dataclass(slots=True)
 class _Counts:
     def add(self, plain: Mapping[str, int]) -> None:
