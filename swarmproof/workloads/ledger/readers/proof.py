@@ -14,6 +14,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.final_reading.phase import FinalReadPhase
+from swarmproof.load.monitoring.run_files import RunFiles
 from swarmproof.load.observing.observers import observing
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.startup.profiles import load_options
@@ -25,7 +26,7 @@ from swarmproof.records.histories.operations import OK, HistoryError
 from swarmproof.records.loads.fault_delays import latest_first_fault_s
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
-from swarmproof.records.run_directory import RunDirectoryError
+from swarmproof.records.run_directory import RUN_JSON, RunDirectoryError
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, LedgerHistory
 from swarmproof.workloads.ledger.readers.delays import DelayMeter
 from swarmproof.workloads.ledger.readers.listener import Listener
@@ -77,6 +78,7 @@ class Proof:
         self._phase, self._readers, self._log = phase, readers, log
         self.meters = {reader: DelayMeter(reader) for reader in readers if reader.ledger.follows}
         self._events = EventTail(phase.run)
+        self._files = RunFiles()
         self._problems: dict[Reader, str] = {}
         #: The readers whose ledgers had no acknowledged write at their latest attempt.
         self._without_writes = set(readers)
@@ -112,7 +114,7 @@ class Proof:
         """Return until when the planned faults can wait for a first write (monotonic); 0 if there are none."""
         environment = self._phase.environment
         try:
-            info = read_run_info(self._phase.run)
+            info = self._files.read(self._phase.run, RUN_JSON, read_run_info)
         except (RunDirectoryError, OSError):  # the judge reports it
             return 0.0
         if not (info.schedule and info.load.start_ns):
