@@ -7,6 +7,8 @@
 
 A class or task becomes a view of the records, on which the limit is evaluated as one without a name. `*` becomes one
 limit for each name. A request or metric that really has such a name keeps it.
+
+Because of the views, phases, windows, stalls and hangs need no second set of rules.
 """
 
 import re

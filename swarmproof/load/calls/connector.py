@@ -4,6 +4,9 @@ Clients test only `connection.is_ready` before a request. It is True while nothi
 
 `on_connect` runs in the greenlet that needs the connection, and other requests wait for it. A failed request raises
 there and in readers, where `None` would pass for a login or an empty list.
+
+A wait for a connection outside any request makes the task's next request due earlier. Adding the row `connect` to
+unnamed limits instead would dilute them with quick samples, and would leave limits on a request's name blind.
 """
 
 import contextlib

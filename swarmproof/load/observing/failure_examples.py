@@ -5,6 +5,8 @@ replies keep having new fingerprints, as with an id in each, a coarser kind of f
 
 A process does not know of faults. So the requests that keep failing take turns to send the master a repetition, which
 it keeps if that is the first after a heal, or the last.
+
+Only the master stores examples, so one limit holds for any number of workers.
 """
 
 from dataclasses import dataclass, replace

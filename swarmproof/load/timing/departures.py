@@ -8,6 +8,9 @@ A task that waits for its next reply switches straight to the next task whose re
 event loop: switching to the loop and back for each of them costs twice as much.
 
 Where load has a pace, a request goes when it is due, and a task goes on when its reply is read.
+
+The tasks of a round also take each step in turn. A request with cookies, compression and a ledger runs more code than
+the processor's caches hold, so this saves about a sixth of its CPU time.
 """
 
 from collections import deque

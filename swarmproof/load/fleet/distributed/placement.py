@@ -3,6 +3,8 @@
 Each user that the test asks for has a slot on one worker. A user that ends by itself keeps its slot, so nothing starts
 it again until the next step of a ramp, which fills all slots as it does in a single Locust process. When a worker
 leaves, the others get new slots for its running users, and one of them inherits the count of those that had ended.
+
+Locust's dispatcher still decides how many users each class has. After a change of workers it would deal them all anew.
 """
 
 import heapq

@@ -9,4 +9,6 @@
 
 Each step handles the common case and calls the libraries for any other. Connections, TLS, redirects and all exceptions
 are therefore theirs. Other packages import only `switch`, and `obstacles`, which decides whether the rest can be used.
+
+A transport adapter would save at most half, because the rest of the time is spent above it.
 """
