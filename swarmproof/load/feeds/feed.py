@@ -20,7 +20,7 @@ from typing import Any, Self
 
 from locust import events
 from locust.env import Environment
-from locust.runners import MasterRunner, WorkerRunner
+from locust.runners import MasterRunner, Runner, WorkerRunner
 
 from swarmproof.core.redaction.names import is_secret_column
 from swarmproof.core.redaction.shared_logins import remember_login
@@ -121,7 +121,7 @@ class _Fleet:
         self._names: dict[tuple[Path, Any], str] = {}
         self._feeds: dict[str, Feed] = {}
         self._sources: dict[str, Supply | Asker] = {}
-        self._runner: Any = None  # a worker's, or a master's
+        self._runner: Runner | None = None  # a worker's, or a master's
         self._has_begun = False
 
     def name_of(self, path: Path, what: Any) -> str:
@@ -138,8 +138,8 @@ class _Fleet:
     def source(self, feed: Feed) -> Supply | Asker:
         source = self._sources.get(feed._name)
         if source is None:
-            is_worker = isinstance(self._runner, WorkerRunner)
-            source = self._sources[feed._name] = Asker(feed._name, self._runner) if is_worker else feed.open()
+            source = Asker(feed._name, self._runner) if isinstance(self._runner, WorkerRunner) else feed.open()
+            self._sources[feed._name] = source
         return source
 
     def begin(self, environment: Environment, **_: Any) -> None:
@@ -187,7 +187,7 @@ class _Fleet:
         data = msg.data
         feed = self._feeds.get(data["feed"])
         supply = self.source(feed) if feed and feed._setup else self._sources.get(data["feed"])
-        if isinstance(supply, Supply):
+        if self._runner and isinstance(supply, Supply):
             rows = supply.answer(msg.node_id, data["number"], data["count"])
             self._runner.send_message(ROWS, data | {"rows": rows}, client_id=msg.node_id)
 

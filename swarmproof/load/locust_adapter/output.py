@@ -43,7 +43,7 @@ def filter_errors(clean: Callable[[str], str]) -> None:
 
 
 @contextlib.contextmanager
-def errors_cleaned_first(runner: Any) -> Iterator[None]:
+def errors_cleaned_first(runner: Runner) -> Iterator[None]:
     """The context for Locust's view of the statistics, which passes over the live failures and so must not give way."""
     token = _cleaned.set({})
     try:

@@ -5,7 +5,7 @@ import time
 from collections.abc import Generator
 from typing import Any, Final
 
-from locust.runners import MasterRunner
+from locust.runners import MasterRunner, Runner
 
 from swarmproof.load.measuring.generator_health import Health
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS, USERS_PAST_ON_START, USERS_STARTED
@@ -22,7 +22,7 @@ _FIELDS: Final = ("count", "failed", "unknown", "rate", "p50_us", "p99_us")
 
 
 def progress_line(
-    runner: Any, store: LatencyStore, start_ns: int, *, health: Health, offered: Offered, lost_workers: int
+    runner: Runner, store: LatencyStore, start_ns: int, *, health: Health, offered: Offered, lost_workers: int
 ) -> Generator[None, None, dict[str, Any]]:
     """Build one progress line, in parts (see `time_slices`); the line is the generator's return value.
 
@@ -55,7 +55,7 @@ def progress_line(
         "all_dropped": store.evidence.activity[DROPPED_ARRIVALS].total(),
         "users_started": store.evidence.activity[USERS_STARTED].total(),
         "users_past_on_start": store.evidence.activity[USERS_PAST_ON_START].total(),
-        "workers": len(runner.clients.ready + runner.clients.running + runner.clients.spawning) if is_master else 0,
+        "workers": _present_workers(runner),
         "lost_workers": lost_workers,
         "count": summary.count,
         "failed": summary.failed,
@@ -89,3 +89,9 @@ def recent_rate(store: LatencyStore, known_s: int) -> float:
     end_s = known_s if known_s > first_s else newest_s
     begin_s = max(first_s, end_s - _RECENT_S)
     return sum(store.outcomes(None, begin_s, end_s)[:3]) / (end_s - begin_s) if end_s > begin_s else 0.0
+
+
+def _present_workers(runner: Runner) -> int:
+    if not isinstance(runner, MasterRunner):
+        return 0
+    return len(runner.clients.ready + runner.clients.running + runner.clients.spawning)

@@ -13,6 +13,7 @@ from types import FrameType
 from typing import Any, Final
 
 import gevent
+from locust.runners import Runner
 
 from swarmproof.load.locust_adapter.frames import calls_tasks, is_in_on_start
 from swarmproof.load.locust_adapter.http_clients.in_flight import last_request_ns, waiting_greenlets
@@ -63,7 +64,7 @@ class _Wait:
 class BlockedUsers:
     """Watches the users of one process during one test, and adds the blocked ones to the run's evidence."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: Runner) -> None:
         self._runner = runner
         self._waits: dict[Any, _Wait] = {}
         self._users = 0

@@ -26,9 +26,10 @@ from gevent.event import Event
 from locust import User
 from locust.env import Environment
 from locust.exception import StopTest, StopUser
+from locust.runners import Runner
 
 from swarmproof.load.feeds.errors import FeedUsedUp
-from swarmproof.load.locust_adapter.environment.parts import available_classes
+from swarmproof.load.locust_adapter.environment.parts import available_classes, runner_of
 from swarmproof.load.locust_adapter.task_lists import task_name, unrunnable_functions
 from swarmproof.load.locust_adapter.task_walk import TaskKey, TaskWalk
 from swarmproof.load.locust_adapter.users import replace_run, wrap_on_stop
@@ -84,10 +85,10 @@ class ClassRehearsal:
     def silent_tasks(self) -> set[TaskKey]:
         return {key for key, step in self._latest_steps.items() if step.was_silent}
 
-    def start(self, runner: Any) -> None:
+    def start(self, runner: Runner) -> None:
         self.greenlet = gevent.spawn(self._run, runner)
 
-    def retry_silent_tasks(self, runner: Any) -> None:
+    def retry_silent_tasks(self, runner: Runner) -> None:
         """The user that waits runs them, or else a new one."""
         if self._user is None or self._was_killed or not self._walk.retry(self._user, self.silent_tasks):
             return
@@ -107,7 +108,7 @@ class ClassRehearsal:
         while not self.has_run_tasks.wait(_HEAD_START_S) and time.monotonic() - self._began < _HEAD_START_S:
             pass
 
-    def _run(self, runner: Any) -> None:
+    def _run(self, runner: Runner) -> None:
         """A user that stops itself is replaced for the remaining tasks."""
         try:
             self._leftovers = Leftovers() if self._fresh_session else None
@@ -134,7 +135,7 @@ class ClassRehearsal:
     def _remaining(self) -> list[str]:
         return [] if self._user is None or self._lacks_row else self._walk.remaining(self._user)
 
-    def _spawn(self, runner: Any) -> bool:
+    def _spawn(self, runner: Runner) -> bool:
         with self._reporting():
             self._feed_lines = {}
             self._begin("__init__", is_optional=True)
@@ -310,14 +311,14 @@ def rehearse_users(environment: Environment, job: TryJob, journal: Journal, limi
         classes = [
             ClassRehearsal(each, job.task, journal, limits, fresh_session=each.__name__ in fresh) for each in due
         ]
-        _run_classes(classes, environment.runner, limits)
+        _run_classes(classes, runner_of(environment), limits)
         if not number:
             _check_selection(classes, job.task, journal)
         if not (due := [each for each, rehearsal in zip(due, classes, strict=True) if rehearsal.may_repeat]):
             break
 
 
-def _run_classes(classes: list[ClassRehearsal], runner: Any, limits: TimeLimits) -> None:
+def _run_classes(classes: list[ClassRehearsal], runner: Runner, limits: TimeLimits) -> None:
     try:
         with limits.enforced():
             _run_round(classes, ClassRehearsal.start, runner)
@@ -334,7 +335,7 @@ def _run_classes(classes: list[ClassRehearsal], runner: Any, limits: TimeLimits)
             rehearsal.report_remaining()
 
 
-def _run_round(classes: list[ClassRehearsal], begin: Callable[[ClassRehearsal, Any], None], runner: Any) -> None:
+def _run_round(classes: list[ClassRehearsal], begin: Callable[[ClassRehearsal, Runner], None], runner: Runner) -> None:
     for rehearsal in classes:
         begin(rehearsal, runner)
         rehearsal.wait_while_active()

@@ -216,7 +216,7 @@ class Live:
     def failures(self) -> list[Failure]:
         """Return the failures so far with their reasons, the most frequent first."""
         raised = [UserError.from_json(one) for one in user_errors(self.store.evidence)]
-        return failures_from(request_errors(self._extension.environment.runner), raised, self.examples())
+        return failures_from(request_errors(runner_of(self._extension.environment)), raised, self.examples())
 
     def examples(self) -> list[Example]:
         """Return the examples of failures so far."""

@@ -3,12 +3,14 @@
 Numbers with many values (ids, times) are folded into `#`; those with few (status codes) are retained.
 """
 
+from __future__ import annotations
+
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from heapq import nlargest
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.examples.exchange import LINE_CHARS, Exchange
@@ -17,6 +19,9 @@ from swarmproof.records.examples.selection import Words, words_of
 from swarmproof.records.examples.stored import Example
 from swarmproof.records.run.load_info import LoadInfo, RequestError, UserError
 from swarmproof.report.text.terminal import printable
+
+if TYPE_CHECKING:
+    from locust.runners import Runner
 
 #: So many reasons are told where people read; all of them stand in run.json.
 MOST_ROWS: Final = 20
@@ -148,12 +153,12 @@ def _joined(separator: str, *parts: object) -> str:
     return separator.join(str(part) for part in parts if part)
 
 
-def errors_of(runner: Any) -> list[dict[str, Any]]:
+def errors_of(runner: Runner) -> list[dict[str, Any]]:
     """Locust's table of errors for run.json's `load`, of all workers that have reported."""
     return [error.to_json() for error in request_errors(runner)]
 
 
-def request_errors(runner: Any) -> list[RequestError]:
+def request_errors(runner: Runner) -> list[RequestError]:
     """Return the most frequent rows of Locust's table of errors, and one for the rest."""
     errors = list(runner.errors.values())
     kept = nlargest(KEPT_TEXTS, errors, key=lambda error: error.occurrences) if len(errors) > KEPT_TEXTS else errors

@@ -15,7 +15,7 @@ from typing import Any, Final
 from locust import events
 from locust.env import Environment
 from locust.exception import RPCError
-from locust.runners import MasterRunner, WorkerRunner
+from locust.runners import MasterRunner, Runner, WorkerRunner
 
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.workloads.invariants.script_state import ScriptState
@@ -33,7 +33,7 @@ class WorkerState:
 
     def __init__(self, functions: Callable[[], Mapping[str, Callable[..., Any]]]) -> None:
         self._functions = functions
-        self._runner: Any = None
+        self._runner: Runner | None = None
         self._at: dict[str, _Prints] = {}
         #: In the master: invariant, variable, the moment since which a worker has changed it, and its value there.
         self._changes: set[tuple[str, str, str, str]] = set()
@@ -88,7 +88,7 @@ class WorkerState:
         changes = [
             (*key, moment, digest) for moment, then in self._at.items() for key, digest in now.items() - then.items()
         ]
-        if changes:
+        if changes and self._runner:
             with contextlib.suppress(RPCError):  # the master then counts this worker as lost
                 self._runner.send_message(_MESSAGE, changes)
 

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlsplit
 import requests
 from locust import events
 from locust.env import Environment
-from locust.runners import MasterRunner, WorkerRunner
+from locust.runners import MasterRunner, Runner, WorkerRunner
 
 from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
@@ -117,7 +117,7 @@ class Mail:
         #: By the name of the resource.
         self.receivers: dict[str, Callable[[dict[str, Any]], None]] = {}
         self._tombstones: dict[str, Tombstone] = {}
-        self._runner: Any = None
+        self._runner: Runner | None = None
         events.test_start.add_listener(lambda **_: self._tombstones.clear())
         events.init.add_listener(self._on_init)
 

@@ -3,12 +3,17 @@
 Some applications, such as those on SQLite, refuse the second of two writes. With more users, writes overlap anyway.
 """
 
+from __future__ import annotations
+
 import contextlib
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import gevent
 from gevent.event import Event
+
+if TYPE_CHECKING:
+    from locust.runners import Runner
 
 #: A write that hangs holds up another for so long.
 MAX_WAIT_S: Final = 1.0
@@ -20,7 +25,7 @@ class Turns:
 
     def __init__(self) -> None:
         #: Locust's, in the process that makes the proofs.
-        self.runner: Any = None
+        self.runner: Runner | None = None
         #: The end of each write that is waiting or in flight, and whether it is swarmproof's own.
         self._writes: dict[Event, bool] = {}
 

@@ -17,6 +17,7 @@ from swarmproof.load.extension.output.load_info import describe_load, evidence_o
 from swarmproof.load.extension.processes.load_end import LoadEnd
 from swarmproof.load.extension.processes.worker_reports import WorkerReports
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
+from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.measuring.generator_health import Health
 from swarmproof.load.measuring.histograms import Results
 from swarmproof.load.measuring.littles_law import LittlesLaw, applies
@@ -49,7 +50,7 @@ class RunRecords:
         self._environment = environment
         #: Records the users of a local runner; a master has None.
         self.loading = None if isinstance(environment.runner, MasterRunner) else Loading(environment, self.add)
-        self.workers = WorkerReports(environment.runner, self.add, self._add_worker_report)
+        self.workers = WorkerReports(runner_of(environment), self.add, self._add_worker_report)
         #: None if the test is not recorded.
         self.run: RunDirectory | None = None
         #: When the load began and ended (monotonic); 0 while it has not.
@@ -149,7 +150,7 @@ class RunRecords:
     def write_progress(self) -> Iterator[None]:
         if self._progress:
             line = yield from progress_line(
-                self._environment.runner,
+                runner_of(self._environment),
                 self.store,
                 self.start_ns,
                 health=self.health,
@@ -214,7 +215,7 @@ class RunRecords:
             aborted=self.ending.aborted,
             fast_requests_would_help=fast_requests.would_help(environment),
             used_up_feeds=[UsedUpFeed.from_json(one) for one in feeds],
-            errors=[RequestError.from_json(one) for one in errors_of(environment.runner)],
+            errors=[RequestError.from_json(one) for one in errors_of(runner_of(environment))],
         )
         for entries in (
             self.health.facts(),

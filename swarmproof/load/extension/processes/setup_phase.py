@@ -58,7 +58,7 @@ class SetupPhase:
         self._greenlets: dict[str, Any] = {}  # of each setup that has begun
         self._to_clean_up: list[tuple[str, SetupCall]] = []
         self._is_ready = self._is_cancelled = False
-        gate_starts(environment.runner, self._prepare, self._on_stop)
+        gate_starts(runner_of(environment), self._prepare, self._on_stop)
         if isinstance(environment.runner, MasterRunner):
             ValueSender(environment.runner)
         if SETUPS.has_clean_up:
@@ -133,7 +133,7 @@ class SetupPhase:
 
     def _give_up(self) -> None:
         environment = self._environment
-        skip_test(environment.runner)
+        skip_test(runner_of(environment))
         if self.status.failure and (environment.web_ui or not self._home):  # a supervisor exits with this message
             self._say(self.status.failure, logging.ERROR)
         self.clean_up()
@@ -148,7 +148,7 @@ class SetupPhase:
         """Interrupt the setups, if they are running. Those that have yielded are then cleaned up in the background."""
         if self._work and not self._is_cancelled:
             self._is_cancelled = True
-            skip_test(self._environment.runner)
+            skip_test(runner_of(self._environment))
             gevent.killall(list(self._greenlets.values()), block=False)
 
     def clean_up(self) -> list[BaseException]:

@@ -55,7 +55,7 @@ class Worker(RunExtension):
         self._shipper: Shipper | None = None
         self._health = ProcessHealth()
         self._master_watch = MasterWatch("")
-        self._receipts = Receipts(environment.runner)
+        self._receipts = Receipts(worker_of(environment))
         self._slots = WorkerSlots(environment, self.loading.census)
         self._departure = Departure(environment, self._slots)
         clock_offsets.attach(runner_of(environment), lambda: self._process)

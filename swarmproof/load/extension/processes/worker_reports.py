@@ -3,9 +3,9 @@
 import contextlib
 import logging
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
-from locust.runners import STATE_MISSING
+from locust.runners import STATE_MISSING, MasterRunner, Runner
 
 from swarmproof.load.fleet.distributed import clock_offsets
 from swarmproof.load.fleet.distributed.backlogs import Backlogs
@@ -30,10 +30,12 @@ class WorkerReports:
     """`add` gets each delta, and `on_report` the worker's id with the whole report. A local runner gets no reports."""
 
     def __init__(
-        self, runner: Any, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
+        self, runner: Runner, add: Callable[[Delta], None], on_report: Callable[[str, dict[str, Any]], None]
     ) -> None:
-        self._runner, self._add, self._on_report = runner, add, on_report
-        self._losses = LostWorkers(runner)
+        # A local runner never calls `receive_into` or `wait_after_quit`, and nothing else uses a master's parts.
+        self._runner = cast("MasterRunner", runner)
+        self._add, self._on_report = add, on_report
+        self._losses = LostWorkers(self._runner)
         self._receiver: Receiver | None = None
         self._merger: Merger | None = None
         self._backlogs = Backlogs()

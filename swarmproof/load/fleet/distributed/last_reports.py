@@ -3,13 +3,13 @@
 import logging
 import time
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
 import gevent
-import zmq
 from locust.exception import RPCError
-from locust.runners import STATE_MISSING
+from locust.runners import STATE_MISSING, MasterRunner
 
+from swarmproof.load.locust_adapter.channel.sockets import has_message
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
 
@@ -54,7 +54,7 @@ class Outstanding:
 
 
 def wait_for_last_reports(
-    runner: Any,
+    runner: MasterRunner,
     progress: StallTimer | None = None,
     expects_more: Callable[[], bool] = bool,
     awaits_return: Callable[[], bool] = bool,
@@ -76,7 +76,7 @@ def wait_for_last_reports(
     while (waited_for or expects_more() or awaits_return()) and not progress.has_expired:
         advance(_RECEIVING)
         # Poll first: Locust's reader was killed in a blocking read, which the socket still considers in progress.
-        if not runner.server.socket.get(zmq.EVENTS) & zmq.POLLIN:
+        if not has_message(runner.server):
             if time.monotonic() - heard > silence_s and not awaits_return():
                 break
             gevent.sleep(LOOK_EVERY_S)

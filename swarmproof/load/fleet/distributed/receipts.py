@@ -5,10 +5,11 @@ import logging
 from typing import Any, Final
 
 import gevent
-import zmq
 from locust.exception import RPCError
+from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet.distributed.record_transfer import RESEND
+from swarmproof.load.locust_adapter.channel.sockets import has_message
 from swarmproof.records.step_progress import StallTimer
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -21,7 +22,7 @@ _POLL_S: Final = 0.01
 class Receipts:
     """The worker's side. `awaited` counts the reports that have asked for a receipt and have none yet."""
 
-    def __init__(self, runner: Any) -> None:
+    def __init__(self, runner: WorkerRunner) -> None:
         self._runner, self._progress = runner, StallTimer()
         self.awaited = 0
         runner.register_message(RECEIPT, self._on_receipt)
@@ -38,7 +39,7 @@ class Receipts:
                 logger.error("the master has confirmed no records for %g s; exiting", self._progress.limit_s)
                 return False
             # Once the master has said "quit", Locust reads no further message.
-            if not len(runner.greenlet) and runner.client.socket.get(zmq.EVENTS) & zmq.POLLIN:
+            if not len(runner.greenlet) and has_message(runner.client):
                 with contextlib.suppress(RPCError):
                     if (message := runner.client.recv()).type in (RECEIPT, RESEND):
                         runner.handle_message(message)

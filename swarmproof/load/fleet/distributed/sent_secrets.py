@@ -178,7 +178,7 @@ class _Worker:
 class Relay:
     """The master's side. It publishes for all workers together."""
 
-    def __init__(self, runner: Any, publish: Publish) -> None:
+    def __init__(self, runner: MasterRunner, publish: Publish) -> None:
         self._runner, self._publish = runner, publish
         self._workers: dict[str, _Worker] = {}
         self._complete_ns = monotonic_ns()
@@ -222,7 +222,8 @@ class Relay:
         for client in clients:
             if (worker := self._worker(client.id)).can_answer:
                 with suppress(RPCError):
-                    self._runner.send_message(_MESSAGE, (monotonic_ns(), worker.received_bytes), client_id=client.id)
+                    question: Any = monotonic_ns(), worker.received_bytes  # Locust declares a dictionary
+                    self._runner.send_message(_MESSAGE, question, client_id=client.id)
                 gevent.sleep(_BETWEEN_WORKERS_S)
             elif client.user_count:  # a worker in another language
                 worker.is_idle = False

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from locust.env import Environment
+from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet.joining.channel import checking_key, exit_with_error
 from swarmproof.load.fleet.joining.messages import (
@@ -47,9 +48,9 @@ class _Introducer:
         self._variables = WorkerVariables() if is_remote else None
 
     @contextmanager
-    def connecting(self, runner: Any) -> Iterator[None]:
+    def connecting(self, runner: WorkerRunner) -> Iterator[None]:
         if DECISION in runner.custom_messages:  # a retry, which may reach another master
-            runner.send_message(INTRODUCTION, self._introduction)
+            runner.send_message(INTRODUCTION, dict(self._introduction))
             yield
             return
         self._introduction: Introduction = Introduction(
@@ -62,7 +63,7 @@ class _Introducer:
         # A supervisor's workers have its key, and the agent of a pod would take the check for the worker's connection.
         has_same_key = is_planned(runner.environment.parsed_options)
         with nullcontext() if has_same_key else checking_key(runner.master_host, runner.master_port):
-            runner.send_message(INTRODUCTION, self._introduction)
+            runner.send_message(INTRODUCTION, dict(self._introduction))
             yield
         if self._is_admitted:
             logger.info("joined as worker %s", runner.client_id)  # the master's name for it

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from locust.exception import RPCError
+from locust.runners import WorkerRunner
 
 from swarmproof.load.fleet.joining.files import MACHINE_VARIABLES
 from swarmproof.load.fleet.joining.messages import MISSING_VARIABLES
@@ -30,11 +31,12 @@ class WorkerVariables:
         self._missing: set[str] = set()
         watch_variables(is_users, self._note)
 
-    def report_to_master(self, runner: Any) -> None:
+    def report_to_master(self, runner: WorkerRunner) -> None:
         def report(**_: Any) -> None:
             if self._missing:
                 with suppress(RPCError):  # the master then counts this worker as lost
-                    runner.send_message(MISSING_VARIABLES, list(self._missing))
+                    names: Any = list(self._missing)  # Locust sends any plain data, but declares a dictionary
+                    runner.send_message(MISSING_VARIABLES, names)
 
         runner.environment.events.test_stop.add_listener(report)
 

@@ -5,12 +5,18 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
+import zmq
 from locust import argument_parser
 from locust.rpc.zmqrpc import BaseSocket
 from locust.runners import MasterRunner, Runner, WorkerRunner
 from locust.util import exception_handler
 
 from swarmproof.load.locust_adapter.patches import Function, around
+
+
+def has_message(channel: BaseSocket) -> bool:
+    """Whether a message can be received without waiting."""
+    return bool(int(channel.socket.get(zmq.EVENTS)) & zmq.POLLIN)
 
 
 def prepare_sockets(prepare: Callable[[Any], None]) -> None:

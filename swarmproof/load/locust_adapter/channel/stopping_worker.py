@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Any, Final
 
 import gevent
-import zmq
 from locust.exception import RPCError
 
 from swarmproof.load.locust_adapter import patches
+from swarmproof.load.locust_adapter.channel.sockets import has_message
 
 _POLL_S: Final = 0.002
 
@@ -20,7 +20,7 @@ def receive_while_stopping(worker: Any, message_type: str, is_awaited: Callable[
 
     def read_ahead() -> None:
         while True:
-            if not (is_awaited() and worker.client.socket.get(zmq.EVENTS) & zmq.POLLIN):
+            if not (is_awaited() and has_message(worker.client)):
                 gevent.sleep(_POLL_S)
                 continue
             with contextlib.suppress(RPCError):

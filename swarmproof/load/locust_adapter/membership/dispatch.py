@@ -8,10 +8,10 @@ import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import cache, partial
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from locust.dispatch import UsersDispatcher
-from locust.runners import MasterRunner, WorkerRunner
+from locust.runners import LocalRunner, MasterRunner, Runner, WorkerRunner
 
 from swarmproof.load.locust_adapter import patches
 
@@ -29,9 +29,10 @@ class Dispatch:
     #: Locust then leaves a change of the workers to the dispatcher.
     dispatch_in_progress = True
 
-    def __init__(self, runner: Any, on_step: Callable[[Assignment], Assignment]) -> None:
+    def __init__(self, runner: MasterRunner, on_step: Callable[[Assignment], Assignment]) -> None:
         _ignore_rebalancing_option()
-        self._runner, self._on_step, self._original = runner, on_step, runner._users_dispatcher
+        self._runner, self._on_step = runner, on_step
+        self._original: Any = runner._users_dispatcher  # of any class that the script has chosen
         self._has_begun = False
         #: Whether the script has set `dispatcher_class`, which may tie users to certain workers.
         self.is_custom = type(self._original) is not UsersDispatcher
@@ -77,12 +78,15 @@ class Dispatch:
         self._runner.send_message("spawn", job, worker)
 
 
-def dispatch_only(runner: Any, names: Collection[str]) -> None:
+def dispatch_only(runner: Runner, names: Collection[str]) -> None:
     """Make Locust start and stop only the users of these classes until the test ends. Call it during `test_start`."""
-    current, is_master = runner._users_dispatcher, isinstance(runner, MasterRunner)
-    if is_master and current is None:  # a listener has stopped the test
+    current = runner._users_dispatcher
+    if not isinstance(runner, MasterRunner):
+        nodes = [cast("LocalRunner", runner)._local_worker_node]
+    elif current is None:  # a listener has stopped the test
         return
-    nodes = current._worker_nodes if is_master else [runner._local_worker_node]
+    else:
+        nodes = current._worker_nodes
     if classes := [user_class for user_class in runner.user_classes if user_class.__name__ in names]:
         dispatcher = runner.environment.dispatcher_class(worker_nodes=nodes, user_classes=classes)
     else:
@@ -106,14 +110,14 @@ class _WithoutClasses(UsersDispatcher):
 class _EmptyRamp(logging.Filter):
     """Hides Locust's lines about a ramp without any class. "All users spawned: 0" would look like a failure."""
 
-    _runner: Any = None
+    _runner: Runner | None = None
 
-    def hide_for(self, runner: Any) -> None:
+    def hide_for(self, runner: Runner) -> None:
         self._runner = runner
         logging.getLogger("locust.runners").addFilter(self)
 
     def filter(self, record: logging.LogRecord) -> bool:
-        dispatcher = self._runner._users_dispatcher  # a later test may have classes for Locust again
+        dispatcher = self._runner and self._runner._users_dispatcher  # a later test may have classes for Locust again
         is_empty = isinstance(dispatcher._original if isinstance(dispatcher, Dispatch) else dispatcher, _WithoutClasses)
         return not (is_empty and str(record.msg).startswith(("Ramping to", "All users spawned")))
 
@@ -121,7 +125,7 @@ class _EmptyRamp(logging.Filter):
 _EMPTY_RAMP: Final = _EmptyRamp()
 
 
-def around_start(runner: Any, adjust: Callable[[int, Iterable[type]], int]) -> None:
+def around_start(runner: Runner, adjust: Callable[[int, Iterable[type]], int]) -> None:
     """Pass each number of users that a runner is asked for through `adjust`, with the classes that a shape names."""
     start = runner.start
 

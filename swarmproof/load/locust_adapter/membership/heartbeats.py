@@ -45,7 +45,7 @@ def exits_in_s(node: Any) -> float:
     return runners.MASTER_HEARTBEAT_TIMEOUT + 1 - silence_s(node)
 
 
-def is_connected(runner: Any, node: Any) -> bool:
+def is_connected(runner: runners.MasterRunner, node: Any) -> bool:
     """Whether the master has an open connection to the worker. Workers ignore the message that tests this."""
     socket = runner.server.socket
     if socket.closed:

@@ -6,12 +6,12 @@ A listener of `test_start` cannot do that. By then the master has chosen its wor
 from collections.abc import Callable
 from typing import Any
 
-from locust.runners import STATE_CLEANUP, STATE_RUNNING, STATE_SPAWNING, STATE_STOPPED
+from locust.runners import STATE_CLEANUP, STATE_RUNNING, STATE_SPAWNING, STATE_STOPPED, Runner
 
 from swarmproof.load.locust_adapter.patches import replace
 
 
-def gate_starts(runner: Any, may_start: Callable[[], bool], on_stop: Callable[[], None]) -> None:
+def gate_starts(runner: Runner, may_start: Callable[[], bool], on_stop: Callable[[], None]) -> None:
     """Wait for `may_start` before a test. `on_stop` is called even in the states in which Locust ignores `stop`."""
     start, follow_shape, stop = runner.start, runner.shape_worker, runner.stop
 
@@ -23,7 +23,8 @@ def gate_starts(runner: Any, may_start: Callable[[], bool], on_stop: Callable[[]
         state = runner.state
         if may_start():
             runner.update_state(state)  # a master that was briefly without workers counts as stopped
-            runner.environment.shape_class.reset_time()
+            if (shape := runner.environment.shape_class) is not None:
+                shape.reset_time()
             follow_shape()
         else:
             runner.shape_greenlet = None
@@ -37,6 +38,6 @@ def gate_starts(runner: Any, may_start: Callable[[], bool], on_stop: Callable[[]
     replace(runner, "stop", announce_and_stop)
 
 
-def skip_test(runner: Any) -> None:
+def skip_test(runner: Runner) -> None:
     """Keep Locust from firing `test_stop` for a test that has had no `test_start`."""
     runner.update_state(STATE_STOPPED)

@@ -246,7 +246,7 @@ def slot_of(greenlet: Any) -> VisitSlot | None:
 
 @patches.around(Runner, "spawn_users")
 def _spawn_slots(
-    spawn: patches.Function, runner: Any, user_classes_spawn_count: dict[str, int], wait: bool = False
+    spawn: patches.Function, runner: Runner, user_classes_spawn_count: dict[str, int], wait: bool = False
 ) -> Any:
     counts, placeholders = dict(user_classes_spawn_count), []
     for name in filter(has_fresh_sessions, user_classes_spawn_count):
