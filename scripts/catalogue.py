@@ -108,7 +108,7 @@ def _effect(kind: Kind) -> str:
 def _acceptance(kind: Kind) -> str:
     if not kind.is_observation:
         return ""
-    fault = f"A {_any_of(kind.fault_kinds)} fault" if kind.fault_kinds else "A fault"
+    fault = "A `command` fault" if kind.by_command_only else "A fault"
     tolerances = _any_of(kind.tolerances)
     if kind.by_fault:
         return f"{fault}, or the tolerance {tolerances}." if tolerances else f"{fault}."

@@ -11,7 +11,6 @@ from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.fault import CLIENT_LINKS, PEER_LINKS, implied_links
 from swarmproof.faults.scheduling.schedule import FaultSpec
 from swarmproof.faults.selection import LEADER_SELECTORS, Service, resolve, split_target
-from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.targets.base import Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.disks import Names
@@ -117,7 +116,7 @@ class ResolvedFault:
 
 def resolve_fault(spec: FaultSpec, profiles: Sequence[TargetProfile]) -> ResolvedFault:
     """Look up the fault's target and source. This does not check whether they support the fault."""
-    if spec.kind == SPIKE:  # even if a service is called `load`
+    if spec.is_spike:  # even if a service is called `load`
         return ResolvedFault(spec)
     services = [
         Service(

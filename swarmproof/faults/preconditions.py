@@ -12,7 +12,6 @@ from swarmproof.faults.kinds.sources import client_links
 from swarmproof.faults.needs import ResolvedFault, TargetProfile, Wiring, needs_packets, needs_proxy, resolve_fault
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.faults.selection import candidates, hit_by
-from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.targets.base import Target
 from swarmproof.targets.disks import JOURNAL, STRICT, Names
 from swarmproof.targets.network.links import CLIENTS, Network
@@ -30,7 +29,7 @@ def check_live(
 
     `wiring` says, by target name, how the plan connects them.
     """
-    selected = () if spec.kind == SPIKE else hit_by(spec.selection, targets)
+    selected = () if spec.is_spike else hit_by(spec.selection, targets)
     profiles = [TargetProfile.of_running(target, (wiring or {}).get(target.name)) for target in targets]
     fault = resolve_fault(spec, profiles)
     check_applicable(fault, profiles)

@@ -31,6 +31,7 @@ from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Ch
 from swarmproof.judge.weighing import doubt_pass
 from swarmproof.records.histories.history import is_write
 from swarmproof.records.histories.operations import OK, HistoryError
+from swarmproof.records.run.fault_traits import FaultTraits, kind_named
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
 from swarmproof.records.workloads import SPECS, installed
 
@@ -86,6 +87,12 @@ class Asked:
     without_setup_ns: int | None = None
     #: For each of `faults` that ended nodes, when its only victim was started again; None if that is not known.
     down_until_ns: Mapping[FaultPeriod, int | None] = field(default_factory=dict)
+    #: The recorded traits of each of `faults`. Read them with `traits_of`.
+    fault_traits: Mapping[FaultPeriod, FaultTraits] = field(default_factory=dict)
+
+    def traits_of(self, fault: FaultPeriod) -> FaultTraits:
+        """Return the traits of one of `faults`; without a record, those of its kind's name."""
+        return self.fault_traits.get(fault) or kind_named(fault.kind).traits
 
     @property
     def is_run(self) -> bool:

@@ -34,7 +34,6 @@ from swarmproof.faults.selection import (
 )
 from swarmproof.faults.variants import implementation, use_of
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.fault_traits import SPIKE
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.base import Target
@@ -140,7 +139,7 @@ class FaultEngine:
         check_spec(spec)
         refuse_command(spec.kind, spec.options)
         check_live(spec, self._targets, self._link_control, self._wiring)
-        if spec.kind == SPIKE and (why := self._why_no_spike()):
+        if spec.is_spike and (why := self._why_no_spike()):
             raise FaultRefused(f"{spec.what} was not injected: {why}")
         number = next(self._live_ids)
         record = FaultRecord(number, spec.kind, spec.target, requested_ns=time.monotonic_ns(), how=spec.how)
@@ -303,7 +302,7 @@ class FaultEngine:
         while True:
             with self._deciding:  # a live request and the schedule must not each take half of a quorum
                 is_over = self._ending.is_set()
-                refused = self._in_the_way_of(spec.selection) if is_live and spec.kind != SPIKE else ""
+                refused = self._in_the_way_of(spec.selection) if is_live and not spec.is_spike else ""
                 try:
                     choice = self._choose(spec, rng)
                     reason = ("" if is_live else self._why_held()) or self._not_yet(record.target, choice)
@@ -344,7 +343,7 @@ class FaultEngine:
 
     def _choose(self, spec: FaultSpec, rng: random.Random) -> Choice:
         fault = self._fault_for(spec)
-        if spec.kind == SPIKE:
+        if spec.is_spike:
             if why := self._why_no_spike():
                 raise NotNow(why)
             return Choice((), "a spike acts on the whole load", None)
@@ -358,7 +357,7 @@ class FaultEngine:
         """The factors of two spikes would multiply."""
         if self._load_start_ns is None:
             return "there is no load to multiply"
-        return "another spike was active" if any(record.kind == SPIKE for record in self.active()) else ""
+        return "another spike was active" if any(record.traits.is_spike for record in self.active()) else ""
 
     def _in_the_way_of(self, target: str) -> str:
         """Why a live fault on `target` is not even waited for; "" for nothing.

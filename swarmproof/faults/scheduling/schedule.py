@@ -80,6 +80,10 @@ class FaultSpec:
         return (self.at_s or 0.0) + self.duration_s
 
     @property
+    def is_spike(self) -> bool:
+        return CATALOGUE[self.kind].is_spike
+
+    @property
     def source(self) -> str | None:
         """The service to whose connections it is limited."""
         return dict(self.options).get(FROM.name) if FROM in CATALOGUE[self.kind].accepts else None
@@ -259,7 +263,7 @@ def fault_spec(
 def check_spec(spec: FaultSpec) -> None:
     """Whether the kind can be told these things, and can be aimed like this. Errors: FaultMistake."""
     fault = CATALOGUE[check_kind(spec.kind)]
-    if spec.kind == SPIKE and (why := why_invalid_spike(spec.target, spec.heal_after_s)):
+    if spec.is_spike and (why := why_invalid_spike(spec.target, spec.heal_after_s)):
         raise FaultMistake(why)
     selector, _ = split_target(spec.target)
     selectors = MEMBER_TARGETS if spec.source else fault.selectors

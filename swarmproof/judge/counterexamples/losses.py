@@ -33,9 +33,6 @@ OVERWRITTEN: Final = "lost update"
 #: Not everywhere: the nodes do not have the same state.
 DIVERGED: Final = "nodes differ"
 
-_ENDS_A_PROCESS: Final = ("kill", "term", "power")
-_POWER: Final = "power"
-
 
 @dataclass(slots=True)
 class Loss:
@@ -126,7 +123,7 @@ def _loss_of(case: Case, row: int) -> Loss:
     before = [leader for leader in leaders if leader.at_ns <= call_ns]
     if not case.leaders:  # a single server, which the record of the fault names
         cut = next((fault for fault in case.faults if fault.took_effect and moment_of(fault) >= call_ns), None)
-        if cut is None or cut.kind != _POWER:
+        if cut is None or not cut.traits.cuts_power:
             return Loss("", node)
         return Loss(NOT_SYNCED, cut.chosen, at_ns=moment_of(cut))
     if not node or not before or case.node_names:  # the node is an application's, or one of several clusters'
@@ -147,18 +144,23 @@ def _loss_of(case: Case, row: int) -> Loss:
         struck = _faults_of(case, node, until_ns=after.at_ns)
         waited_s = (after.at_ns - moment_of(struck[-1])) / NS_PER_S if struck else None
         return Loss(NOT_REPLICATED, node, _short(after), waited_s, at_ns=after.at_ns)
-    ends = [moment_of(fault) for fault in _faults_of(case, node, from_ns=call_ns) if fault.kind in _ENDS_A_PROCESS]
+    ends = [moment_of(fault) for fault in _faults_of(case, node, from_ns=call_ns) if _ends_process(fault)]
     return Loss(NOT_STORED, node, at_ns=ends[0]) if ends else Loss("", node)
 
 
+def _ends_process(fault: FaultRecord) -> bool:
+    return fault.traits.is_crash or fault.traits.is_shutdown
+
+
 def _was_isolated(case: Case, node: str, at_ns: int) -> bool:
-    """Whether a fault had cut the node off or held it by then. A kill with `cut_links` does so before its moment."""
-    return any(
-        fault.requested_ns <= at_ns <= moment_of(fault)
-        if fault.times.cut_s
-        else fault.kind not in _ENDS_A_PROCESS and moment_of(fault) <= at_ns
-        for fault in _faults_of(case, node)
-    )
+    return any(_has_isolated(fault, at_ns) for fault in _faults_of(case, node))
+
+
+def _has_isolated(fault: FaultRecord, at_ns: int) -> bool:
+    """Whether it had cut its victim off or held it by then. A kill with `cut_links` does so before its moment."""
+    if fault.isolated_first:
+        return fault.requested_ns <= at_ns <= moment_of(fault)
+    return not _ends_process(fault) and moment_of(fault) <= at_ns
 
 
 def _elected_after_the_load(case: Case, last: Leader) -> Iterator[Leader]:
@@ -173,7 +175,7 @@ def _elected_after_the_load(case: Case, last: Leader) -> Iterator[Leader]:
 def _lost_with_the_power(case: Case, leaders: list[Leader], node: str, present: Leader, call_ns: int) -> Loss | None:
     """If the node lost its power before anybody else led, and whoever led next had lost it, too."""
     cut = next(iter(_faults_of(case, node, from_ns=call_ns)), None)
-    if cut is None or cut.kind != _POWER:
+    if cut is None or not cut.traits.cuts_power:
         return None
     later = [leader for leader in leaders if leader.at_ns > call_ns]
     if any(leader.at_ns < cut.requested_ns and _short(leader) != _short(present) for leader in later):

@@ -26,6 +26,7 @@ from swarmproof.judge.counterexamples.losses import (
 from swarmproof.judge.history import NONE
 from swarmproof.judge.transactions.anomalies import LOST_UPDATE
 from swarmproof.judge.verdict import lasting, plural
+from swarmproof.records.run.fault_traits import FaultTraits
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.run_info import AdviceInfo, RunInfo, TargetInfo
 
@@ -37,8 +38,6 @@ _PREVENTED_AS: Final = {
     NOT_SYNCED: (NOT_SYNCED,),
     OVERWRITTEN: (OVERWRITTEN,),
 }
-#: By kind of fault, the findings whose advice keeps writes through it.
-_SURVIVED_AS: Final = {"kill": (NOT_STORED,), "power": (NOT_SYNCED, NOT_STORED)}
 _CAUSES: Final = {
     LOST_UPDATE: ("Values were read, and written back when others had changed them (lost update).", OVERWRITTEN)
 }
@@ -105,7 +104,7 @@ def explain_gone(case: Case, sentence: str) -> dict[str, str] | None:
     failover = _failover(case)
     if not failover:
         return None
-    if any(fault.took_effect and fault.kind == "power" for fault in case.faults):  # replicas may not have helped
+    if any(fault.took_effect and fault.traits.cuts_power for fault in case.faults):  # replicas may not have helped
         return {"sentence": f"{sentence} {failover}"}
     return _with_advice(case, f"{sentence} {failover}", LOST, what="loss in a failover")
 
@@ -123,11 +122,19 @@ def explain_behind_application(case: Case, sentence: str) -> dict[str, str] | No
 
 def explain_crash(case: Case, period: FaultPeriod, sentence: str) -> dict[str, str] | None:
     """Name the setting that a store lacked when this fault hit it, for writes that an application lost then."""
-    victims = {name for fault in case.faults if FaultPeriod.of(fault) == period for name in fault.members}
+    faults = period.records_in(case.faults)
+    victims = {name for fault in faults for name in fault.members}
     stores = [target for target in case.info.targets if any(member.name in victims for member in target.members)]
     of_stores = Case(case.divided, faults=case.faults, facts=RunInfo(targets=stores).to_json())
-    explanation = _with_advice(of_stores, sentence, *_SURVIVED_AS.get(period.kind, ()), what="loss in a crash")
+    explanation = _with_advice(of_stores, sentence, *_findings_of_crash(faults[0].traits), what="loss in a crash")
     return explanation if "next_step" in explanation else None
+
+
+def _findings_of_crash(traits: FaultTraits) -> tuple[str, ...]:
+    """Return the findings whose advice keeps writes through such a fault."""
+    if traits.cuts_power:
+        return (NOT_SYNCED, NOT_STORED)
+    return (NOT_STORED,) if traits.is_crash else ()
 
 
 def explain_transactions(
@@ -137,7 +144,7 @@ def explain_transactions(
     advice = _advice(case)
     if failover := _failover(case):  # lost commits look like any anomaly, at any isolation level
         return {"sentence": failover}
-    if any(fault.took_effect and fault.kind in ("kill", "power") for fault in case.faults):
+    if any(fault.took_effect and fault.traits.is_crash for fault in case.faults):
         return None
     sentence, finding = {**_CAUSES, **(causes or {})}.get(example.get("kind", ""), ("", ""))
     if finding in advice:

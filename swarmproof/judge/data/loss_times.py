@@ -20,7 +20,6 @@ _LOST: Final = ("lost", "lost_edits", "came_back", "wrong_contents")
 #: Losses lead up to a fault if the last is so recent: in seconds or, with slow users, in mean pauses between writes.
 _RECENT_S: Final = 2.0
 _RECENT_PAUSES: Final = 3
-_VERBS: Final = {"kill": "was killed", "term": "was stopped", "pause": "was paused", "power": "lost power"}
 _SAME_DATA: Final = "check that both versions and any migration keep the same data, and that a restart alone loses none"
 _WITHOUT_FAULT: Final = "see in the server's log whether those writes (verdict.json) were never stored, or undone later"
 
@@ -41,9 +40,10 @@ def with_loss_times(check: Assessment, case: Case) -> Assessment:
         fault, before_s = found
         loss = replace(loss, fault=fault.title, fault_kind=fault.kind, before_s=before_s)
         when = f" at the time of the fault {fault.title!r}"
-        if verb := _VERBS.get(fault.kind):
+        records = fault.records_in(case.faults)
+        if verb := records[0].wording.predicate:
             when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
-        if any(FaultPeriod.of(one) == fault and one.deploy and one.deploy.changes for one in case.faults):
+        if any(record.deploy and record.deploy.changes for record in records):
             when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
         elif writes.lacks_stored_entries and not check.explanation:
             explanation = explain_crash(case, fault, f"{check.reason}.")

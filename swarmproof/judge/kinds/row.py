@@ -28,8 +28,8 @@ class Kind:
     tolerances: tuple[str, ...] = ()
     #: Whether a fault explains the observation, until the recovery deadline of that fault.
     by_fault: bool = False
-    #: With `by_fault`: the only kinds of fault that explain it. Empty if all do.
-    fault_kinds: tuple[str, ...] = ()
+    #: With `by_fault`: whether only a fault that runs a command of the user's explains it.
+    by_command_only: bool = False
 
     #: The kinds that are listed as its consequences if it fails the run.
     causes: Set[str] = frozenset()

@@ -567,7 +567,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         by_fault=True,
         is_always_listed=True,
-        fault_kinds=("command",),
+        by_command_only=True,
         remedy="pause other deployments to the namespace, and run again",
     ),
     services.REMOVED_POD: Kind(
@@ -577,7 +577,7 @@ KINDS: Final[dict[str, Kind]] = {
         by_fault=True,
         tolerances=("restarts",),
         is_always_listed=True,
-        fault_kinds=("command",),
+        by_command_only=True,
         remedy="see in `kubectl get events` who removed it, or add --tolerate restarts",
     ),
     services.SCALED_WORKLOAD: Kind(
@@ -586,7 +586,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=NOTED,
         by_fault=True,
         is_always_listed=True,
-        fault_kinds=("command",),
+        by_command_only=True,
         remedy="if no autoscaler did that, see in `kubectl get events` who did",
     ),
     services.KUBERNETES_WARNING: Kind(

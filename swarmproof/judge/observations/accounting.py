@@ -74,8 +74,8 @@ class Accounting:
     def _possible_causes(self, observation: Observation, kind: Kind, at_ns: int) -> Sequence[FaultPeriod]:
         """A deploy does not explain the failure of a version that it has started. Another fault may."""
         case, subject = self._case, observation.subject
-        if kind.fault_kinds:
-            return [FaultPeriod.of(one) for one in case.faults if one.took_effect and one.kind in kind.fault_kinds]
+        if kind.by_command_only:
+            return [FaultPeriod.of(fault) for fault in case.faults if fault.took_effect and fault.traits.runs_command]
         if observation.kind not in (RESTART, UNHEALTHY):
             return case.fault_periods
         services = self.services_of(subject)

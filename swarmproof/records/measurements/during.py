@@ -12,7 +12,7 @@ from swarmproof.core import intervals
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.metric_store import MetricInfo, MetricStore, Values
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, faults_of_phases
 
 
 class Period(NamedTuple):
@@ -42,19 +42,14 @@ class TimesDuring(NamedTuple):
 
 
 def periods_of(faults: Iterable[FaultRecord], stop: int) -> list[Period]:
-    """Return the periods of the faults that took effect. One that was not healed lasts until second `stop`.
-
-    Scheduled spikes divide a run into phases only if it has no other fault.
-    """
-    faults = list(faults)
-    faults = [fault for fault in faults if not fault.is_scheduled_load] or faults
+    """Return the periods of the faults that took effect. One that was not healed lasts until second `stop`."""
     return [
         Period(
             min(fault.requested_ns or fault.effect_ns, fault.effect_ns),
             fault.effect_ns,
             stop * NS_PER_S if fault.healed_ns is None else fault.healed_ns,
         )
-        for fault in faults
+        for fault in faults_of_phases(faults)
         if fault.effect_ns is not None
     ]
 

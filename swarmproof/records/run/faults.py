@@ -1,7 +1,7 @@
 """What was done to the system under test, and what was seen to come of it: ``faults.jsonl``."""
 
 import json
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, Final, NamedTuple
@@ -36,8 +36,6 @@ QUIET_UNTIL_S: Final = "quiet_until_s"
 SPIKE_TARGET: Final = "load"
 #: The figure of an injected spike: the share of its load that the generator delivered.
 DELIVERED: Final = "delivered"
-#: The kinds that act on connections or packets.
-NETWORK_KINDS: Final = frozenset({"partition", "partition-in", "partition-out", "reject", "link", "disconnect"})
 #: A released name. Ask a record for `ends_nodes` instead.
 DEADLY: Final = frozenset(name for name, kind in BUILT_IN.items() if kind.traits.is_deadly)
 #: The fields that a line has only if they are set.
@@ -197,6 +195,10 @@ class FaultPeriod(NamedTuple):
     def victims(self) -> str:
         return self.title.partition(" ")[2]
 
+    def records_in(self, faults: Iterable[FaultRecord]) -> list[FaultRecord]:
+        """Return the record that it was made from, which has the fault's traits, and any of the same period."""
+        return [fault for fault in faults if FaultPeriod.of(fault) == self]
+
 
 class InjectedStatus(NamedTuple):
     """A status that clients got from a fault. `replaced` counts the replies that it took the place of."""
@@ -218,6 +220,11 @@ class InjectedStatus(NamedTuple):
 
     def overlaps(self, call_ns: int, end_ns: int) -> bool:
         return end_ns >= self.from_ns and (self.to_ns is None or call_ns <= self.to_ns)
+
+
+def are_all_spikes(faults: Collection[FaultRecord]) -> bool:
+    """Whether there are faults, and each is a spike, injected or scheduled."""
+    return bool(faults) and all(fault.traits.is_spike for fault in faults)
 
 
 def faults_of_phases(faults: Iterable[FaultRecord]) -> list[FaultRecord]:

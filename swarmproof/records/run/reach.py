@@ -14,7 +14,7 @@ class's server is unknown or it uses several, and in the runs of releases up to 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount
@@ -24,7 +24,6 @@ from swarmproof.records.run.run_info import RunInfo, TargetInfo
 from swarmproof.records.run.traffic import addresses_in_host, host_and_port
 
 #: The kind of fault that runs the user's command, which may act on anything.
-_COMMAND: Final = "command"
 
 
 class Server(NamedTuple):
@@ -103,7 +102,7 @@ class FaultReach:
         Unlike `reaches_class`, it takes the plan's word for the user's services. That suits a limit which the user set.
         """
         server, victims = self.server_of_class(class_name), [self._homes.get(member) for member in fault.members]
-        are_victims_known = bool(victims) and all(victims) and fault.kind != _COMMAND
+        are_victims_known = bool(victims) and all(victims) and not fault.traits.runs_command
         if not (server and server.target and are_victims_known):
             return self.reaches_class(fault, class_name)
         return not self._with_dependencies(server.target).isdisjoint(victim.name for victim in victims if victim)
@@ -170,7 +169,7 @@ class FaultReach:
         """Return the targets that it hit; none unless all of them are standalone."""
         hit = [self._homes.get(member) for member in fault.members]
         standalone = [target for target in hit if target and target.is_standalone]
-        return standalone if len(standalone) == len(hit) and fault.kind != _COMMAND else []
+        return standalone if len(standalone) == len(hit) and not fault.traits.runs_command else []
 
     def _is_known_only_to_load(self, target: TargetInfo) -> bool:
         """Whether no other server can have its address. Only the main job's script is known not to pass it on."""

@@ -8,8 +8,7 @@ from typing import Any, Final
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.charts import beside_stalls, stall_bands
 from swarmproof.judge.verdict import INVALID
-from swarmproof.records.run.fault_traits import SPIKE
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, are_all_spikes
 from swarmproof.records.run.phases import BASELINE, WORDS, Phase
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count
@@ -64,7 +63,7 @@ def run_timeline(contents: Contents) -> dict[str, Any]:
 def _only_slowed_by_spikes(contents: Contents) -> bool:
     """The chart of the response times shows that. Bands in the lane of failures would contradict the result."""
     total = contents.latency.summary()
-    return {fault.kind for fault in contents.faults} == {SPIKE} and not (total.failed or total.unknown)
+    return are_all_spikes(contents.faults) and not (total.failed or total.unknown)
 
 
 def _around_spikes(phase: Phase, faults: Sequence[FaultRecord]) -> list[Phase]:

@@ -8,6 +8,7 @@ from swarmproof.records.measurements.histogram import supports
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.records.run.faults import faults_of_phases
 from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.report.changes.cells import time_text
 from swarmproof.report.changes.sentences import changes_text
@@ -71,9 +72,8 @@ def _requests_text(contents: Contents, replies: Value) -> str:
     elif replies is not Value.NOT_ASKED and total.failed + total.unknown < total.count:
         correctness = "no reply was wrong" if replies is Value.YES else "no wrong reply was seen"
     faults = injected(contents)
-    compared = [fault for fault in faults if not fault.is_scheduled_load] or faults
     times = (
-        changes_text(contents.changes, len(compared), noun_for(faults))
+        changes_text(contents.changes, len(faults_of_phases(faults)), noun_for(faults))
         if faults and contents.changes.has_faults
         else _times(contents.latency)
     )

@@ -4,6 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from swarmproof.judge.answers import Finding, LostWrites
 from swarmproof.judge.verdict import INVALID
+from swarmproof.records.run.fault_traits import kind_named
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import at_most, count, some
 from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
@@ -16,9 +18,10 @@ def losses_by_check(contents: Contents, findings: Sequence[Finding]) -> dict[str
     counting = [check for check in contents.stored.checks if check.facts.acknowledged_writes is not None]
     texts: dict[str, str] = {}
     for check in counting:
-        if check.verdict == INVALID and (
-            text := ", and ".join(_counts(check, timed.get(check.name), "" if texts else _fault_period(contents)))
-        ):
+        if check.verdict != INVALID:
+            continue
+        fault_period = "" if texts else _fault_period(contents)
+        if text := ", and ".join(_counts(check, timed.get(check.name), fault_period, contents.faults)):
             texts.setdefault(check.name, f"{check.ledger.ledger or check.name}: {text}" if counting[1:] else text)
     return texts
 
@@ -31,7 +34,9 @@ def _fault_period(contents: Contents) -> str:
     return f" (the fault lasted from {begin_s:.1f} to {end_s:.1f} s)"
 
 
-def _counts(check: StoredCheck, loss: LostWrites | None, fault_period: str) -> Iterator[str]:
+def _counts(
+    check: StoredCheck, loss: LostWrites | None, fault_period: str, faults: Sequence[FaultRecord]
+) -> Iterator[str]:
     facts, ledger = check.facts, check.ledger
     lost, total = (
         (ledger.lost, ledger.acknowledged) if ledger.ledger else (facts.lost_writes, facts.acknowledged_writes)
@@ -46,7 +51,7 @@ def _counts(check: StoredCheck, loss: LostWrites | None, fault_period: str) -> I
     ]
     edits += [f"{some(ledger.wrong_contents, 'entry')} with wrong contents"] if ledger.wrong_contents else []
     if lost:
-        when = _when(check, loss, lost, fault_period)
+        when = _when(check, loss, lost, fault_period, faults)
         yield f"{'at least ' if facts.lost_at_least else ''}{count(lost)} of {some(total or 0, 'write')}{when}"
     yield from edits
     others = [
@@ -64,10 +69,17 @@ def _counts(check: StoredCheck, loss: LostWrites | None, fault_period: str) -> I
     yield from others
 
 
-def _when(check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: str) -> str:
+def _noun_of(kind: str, faults: Sequence[FaultRecord]) -> str:
+    """The verdict has only the kind's name, and the record of its fault may be lost."""
+    wording = next((fault.wording for fault in faults if fault.kind == kind), kind_named(kind).wording)
+    return wording.noun or "fault"
+
+
+def _when(
+    check: StoredCheck, loss: LostWrites | None, lost: int, fault_period: str, faults: Sequence[FaultRecord]
+) -> str:
     if loss and loss.before_s is not None:
-        fault = {"kill": "kill", "pause": "pause", "partition": "partition", "power": "power cut"}
-        when = f"in the {at_most(max(loss.before_s, 0.1))} before the {fault.get(loss.fault_kind, 'fault')}"
+        when = f"in the {at_most(max(loss.before_s, 0.1))} before the {_noun_of(loss.fault_kind, faults)}"
         return f", {'all ' if lost > 1 else ''}acknowledged {when}"
     if not (marks := [mark for mark in check.ledger.marks if mark.kind == "lost"]):
         return ""

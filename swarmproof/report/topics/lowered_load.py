@@ -12,8 +12,7 @@ from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import BEFORE
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.fault_traits import SPIKE
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, are_all_spikes
 from swarmproof.records.run.load_info import LoadInfo
 
 #: A smaller drop is not mentioned, and neither is one within so many standard deviations of a random count.
@@ -31,7 +30,7 @@ def lowered_load_text(faults: Sequence[FaultRecord], load: LoadInfo, latency: La
 
 
 def noun_for(faults: Sequence[FaultRecord]) -> str:
-    return "spike" if faults and all(fault.kind == SPIKE for fault in faults) else "fault"
+    return "spike" if are_all_spikes(faults) else "fault"
 
 
 def lowest_share_sent(faults: Sequence[FaultRecord], load: LoadInfo, latency: LatencyStore) -> float | None:

@@ -17,7 +17,7 @@ from swarmproof.judge.outages.recovery import (
     seconds_text,
 )
 from swarmproof.records.run.deploys import MIGRATION
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, are_all_spikes
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import count, some
@@ -245,7 +245,7 @@ def fault_story(contents: Contents, *, has_recovered: bool) -> str:
     victims = {name for fault in faults for name in fault.members or [fault.target]}
     if len(kinds) == len(victims) == 1 and first.wording.participle and not first.deploy:
         story = f"{first.victims} was {first.wording.participle} {_times(len(faults))}"
-    elif all(fault.traits.is_spike for fault in faults):
+    elif are_all_spikes(faults):
         story = f"the load spiked {_times(len(faults))}"
     elif spikes := sum(fault.is_scheduled_load for fault in faults):
         story = f"the run had {some(len(faults) - spikes, 'fault')} and {some(spikes, 'spike')}"

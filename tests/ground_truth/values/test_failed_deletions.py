@@ -4,6 +4,7 @@ import pytest
 
 from swarmproof.judge.checker import Asked
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
+from swarmproof.records.run.fault_traits import FaultTraits
 from swarmproof.records.run.faults import FaultPeriod, InjectedStatus
 from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
@@ -24,15 +25,17 @@ RPC = BlockTrace([StoredAttempt("RPC", "delete", Delivery.ANSWERED, None, Answer
 FAILURES = [EVENT, RPC, http(500), http(None), http(GRPC_OK + 13), BlockTrace((), Ending.RAISED, "KeyError")]
 
 
-def check(*deletions, fault="kill", table="yz", write="ok", outcome="info", injected=None):
+def check(*deletions, fault="kill", table="yz", write="ok", outcome="info", injected=None, traits=None):
     story = Story().write("x", "new", write, at=(START, START + 1)).write("y", "new").write("z", "new")
     for at_s, trace in deletions:
         at_ns = START + int(at_s * SECOND)
         story.delete("x", outcome, request=trace.pack(), at=(at_ns, at_ns + 1))
     begin, end = START + 10 * SECOND, START + 20 * SECOND
+    period = FaultPeriod(f"{fault} app", begin, begin, end)
     asked = Asked(
         start_ns=START,
-        faults=[FaultPeriod(f"{fault} app", begin, begin, end)],
+        faults=[period],
+        fault_traits={period: traits} if traits else {},
         fault_windows=[(begin, 0)],
         injected=[InjectedStatus(injected, 1, begin, end)] if injected else [],
     )
@@ -55,6 +58,11 @@ def test_a_deletion_that_a_fault_cut_off_and_its_retry_are_ordinary(trace):
 @pytest.mark.parametrize("trace", [EVENT, RPC, http(400), http(500)], ids=str)
 def test_an_error_after_a_failover_excuses_no_loss(trace):
     assert check((15, trace)).verdict == "unknown"
+
+
+def test_an_error_after_a_plugins_crash_excuses_no_loss():
+    assert check((15, http(500)), fault="of-a-plugin", traits=FaultTraits(is_crash=True)).verdict == "unknown"
+    assert check((15, http(500)), fault="of-a-plugin", traits=FaultTraits()).verdict == "valid"
 
 
 def test_a_stop_explains_only_the_attempt_that_it_interrupted():

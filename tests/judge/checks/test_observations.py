@@ -55,7 +55,7 @@ def test_a_fault_explains_only_what_lies_between_it_and_its_deadline(tmp_path, k
     append_observation(run, Observation(kind, "x", "it happened", NOW + int(from_s * S), NOW + int(to_s * S)))
     (found,) = [one for one in judge(run).to_json()["observations"] if one["subject"] == "x"]
     rule = KINDS[kind]
-    could_cause_it = rule.by_fault and (not rule.fault_kinds or "kill" in rule.fault_kinds)
+    could_cause_it = rule.by_fault and not rule.by_command_only
     assert found["effect"] == ("explained" if is_within and could_cause_it else rule.effect)
 
 

@@ -47,6 +47,7 @@ def _run_checker(case: Case, workload: str) -> list[Assessment]:
         why_outdated=case.read_back.late_leaders,
         without_setup_ns=case.without_setup_ns,
         down_until_ns={FaultPeriod.of(fault): _down_until_ns(fault) for fault in case.faults if fault.ends_nodes},
+        fault_traits={FaultPeriod.of(fault): fault.traits for fault in case.faults},
     )
     windows = [(begin, end) for begin, end, _ in Accounting(case).windows]
     asked = replace(asked, faults=case.fault_periods, lost_workers=case.unsalvaged_workers, fault_windows=windows)

@@ -22,8 +22,6 @@ from swarmproof.workloads.ledger.history import Step
 #: These say that the wait for the result has ended, and nothing about the entry.
 _TIMEOUTS: Final = frozenset({HTTPStatus.GATEWAY_TIMEOUT, GRPC_OK + Code.DEADLINE_EXCEEDED})
 _UNAVAILABLE: Final = frozenset({HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, GRPC_OK + Code.UNAVAILABLE})
-#: These faults cut off requests when they begin. A later error may come from a successor that lacks the entry.
-_SUDDEN_FAULTS: Final = ("kill", "power")
 
 
 def failed_deletions(audit: Audit) -> Iterator[Uncertainty]:
@@ -84,8 +82,9 @@ def _may_be_cut(step: Step, asked: Asked, in_flight_ns: int) -> bool:
         attempt.delivery in (Delivery.UNANSWERED, Delivery.CUT) or attempt.status in _UNAVAILABLE
         for attempt in trace.attempts
     )
+    # A crash cuts off requests when it begins. A later error may come from a successor that lacks the entry.
     return any(
-        lacks_reply or fault.kind not in _SUDDEN_FAULTS or step.call_ns <= fault.effect_ns + IN_FLIGHT_NS
+        lacks_reply or not asked.traits_of(fault).is_crash or step.call_ns <= fault.effect_ns + IN_FLIGHT_NS
         for fault in asked.faults
         if fault.requested_ns <= end_ns and step.call_ns <= (fault.healed_ns or LARGEST)
     )

@@ -19,7 +19,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.observing.observers import is_spared, observing
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
-from swarmproof.records.run.faults import NETWORK_KINDS, FaultRecord
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.ledger.readers.read_client import (
     CONNECT_S,
@@ -151,7 +151,7 @@ class Listener:
 
     def note_faults(self, faults: Iterable[FaultRecord]) -> None:
         """Doubt missing messages if a network fault may have kept it out. Healing may reset connections too."""
-        for fault in (one for one in faults if one.kind in NETWORK_KINDS):
+        for fault in (fault for fault in faults if fault.traits.acts_on_network):
             first, last = fault.requested_ns // NS_PER_S, (fault.healed_ns or time.monotonic_ns()) // NS_PER_S + 1
             if any(first <= second <= last for second in self._cut_at_s):
                 self.doubt = self.doubt or f"listen= lost its connection during the fault {fault.kind} {fault.target}"

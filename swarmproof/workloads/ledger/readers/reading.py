@@ -16,7 +16,7 @@ from swarmproof.load.rehearsal.hooks import Rehearsal, note_exception
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.ledgers import LedgerLog, OutsideRequests, Reading
 from swarmproof.records.histories.operations import OK
-from swarmproof.records.run.faults import NETWORK_KINDS, read_faults
+from swarmproof.records.run.faults import read_faults
 from swarmproof.workloads.ledger.readers.delays import DelayMeter, Drain
 from swarmproof.workloads.ledger.readers.proof import Proof, proof_problem
 from swarmproof.workloads.ledger.readers.read_client import RECOVERY_S, BrokenReader, problem_of
@@ -492,7 +492,7 @@ class LedgerFinalReader(FinalReader):
         restarts = [
             (fault.requested_ns, fault.healed_ns or fault.effect_ns)
             for fault in faults
-            if fault.effect_ns is not None and fault.kind not in NETWORK_KINDS
+            if fault.effect_ns is not None and not fault.traits.acts_on_network
         ]
         histories = histories_of(run, {reader.origin for reader in self._readers.values()})
         writes = {name: writes_in(history) for name, history in histories.items()}
