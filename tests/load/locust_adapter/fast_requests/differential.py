@@ -99,7 +99,7 @@ class BlockLog(CallLog):
 
 def describe_attempt(call):
     fields = {field.name: getattr(call, field.name) for field in dataclasses.fields(call)}
-    return {name: bool(value) if name.endswith(("_ns", "_step")) else brief(value) for name, value in fields.items()}
+    return {name: bool(value) if name.endswith(("_ns", "_hop")) else brief(value) for name, value in fields.items()}
 
 
 def on_request(response, exception, response_time, start_time, **event):
