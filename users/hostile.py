@@ -13,7 +13,7 @@ An attack that the end of the test cuts short counts as cancelled.
 import random
 from random import Random
 from time import monotonic_ns
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
 
 import gevent
 import gevent.socket
@@ -40,7 +40,7 @@ class HostileClient(Client):
 
     request_type = "hostile"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "HostileUser", endpoint: Endpoint) -> None:
         self._endpoint = endpoint
         self._protocol: str = user.protocol
         self._patience_s: float = options.value(user.environment.parsed_options, "patience")

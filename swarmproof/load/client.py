@@ -53,6 +53,8 @@ from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 
 if TYPE_CHECKING:
+    from locust import User
+
     from swarmproof.load.calls.answers import LongExchange
 
 options.offer("receive_times")
@@ -63,14 +65,14 @@ BUSY_BACKOFF_MAX_S: Final = 1.0
 BUSY_RETRIES: Final = 5
 
 
-def wants_kernel_times(user: Any) -> bool:
+def wants_kernel_times(user: "User") -> bool:
     """Whether the kernel shall say when replies come to this user (`--receive-times`)."""
     who: str = options.value(user.environment.parsed_options, "receive_times")
     has_pace = open_load.has_rate(user) or not never_thinks(type(user))
     return who == "kernel" or (who == "auto" and has_pace)
 
 
-def hurries(user: Any) -> bool:
+def hurries(user: "User") -> bool:
     """Whether this user runs at full throttle, where requests leave together (`load.timing.departures`)."""
     return getattr(user, "depth", 0) == 1 and not open_load.has_rate(user) and never_thinks(type(user))
 
@@ -120,8 +122,9 @@ class BaseClient:
     ids: ClassVar[IdSpace] = request_ids
     connection_class: type[Connection] = Connection
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
-        self.user = user
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+        #: Untyped, because each protocol's user has other settings and hooks.
+        self.user: Any = user
         parsed = user.environment.parsed_options
         self.timeout_s: float = self.fixed_timeout_s or options.value(parsed, self.timeout_option)
         self.connect_deadline_s: float = options.value(parsed, "connect_deadline")
@@ -149,7 +152,7 @@ class BaseClient:
             connection.failover = self.failover
         return connection
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         """Return a copy of this client, sharing its connections, for another lane of the user (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
@@ -191,7 +194,7 @@ class Client(BaseClient):
     #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
     paces_reconnects: ClassVar[bool] = False
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         self.connection: BaseConnection = self._connection_to(endpoint)
         self.connector = Connector(self)

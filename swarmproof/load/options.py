@@ -399,10 +399,10 @@ def _defines_a_user(module: str) -> bool:
     return any(isinstance(one, type) and one.__module__ == module and hasattr(one, "follows_rate") for one in found)
 
 
-def _scheme(user: Any, environment: Environment) -> str:
+def _scheme(user_class: Any, environment: Environment) -> str:
     """The scheme of the host that a user class will load; "" if that is not known."""
     with contextlib.suppress(AttributeError, LocalProtocolError):
-        return str(user.target(environment).scheme)
+        return str(user_class.target(environment).scheme)
     return ""
 
 

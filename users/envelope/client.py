@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Collection
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
@@ -25,6 +25,9 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text
+
+if TYPE_CHECKING:
+    from locust import User
 
 _ECHO: Final = int(MsgType.ECHO)
 _LOG: Final = int(MsgType.LOG)
@@ -52,7 +55,7 @@ class EnvelopeClient(CallClient):
 
     request_type = "envelope"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self.codec: Codec = options.value(parsed, "codec")
         self.layout = layout_of(user, parsed)

@@ -2,11 +2,14 @@
 
 import argparse
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from swarmproof.load import options
 from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
 from swarmproof.protocols.errors import LocalProtocolError
+
+if TYPE_CHECKING:
+    from locust import User
 
 
 def _checked_by(parse: Callable[[str], object]) -> Callable[[str], str]:
@@ -45,7 +48,7 @@ options.OPTIONS["exact_echo"] = {
 options.offer("byte_order", "frame_byte_order", "field_bytes", "exact_echo")
 
 
-def layout_of(user: Any, parsed_options: Any) -> Layout:
+def layout_of(user: "User", parsed_options: Any) -> Layout:
     """Return the layout of a user or its class. Options override attributes. Raises LocalProtocolError."""
     header, frame = (
         parse_byte_order(options.value(parsed_options, name) or getattr(user, name, "big"))

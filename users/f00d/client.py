@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from time import monotonic_ns
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 import gevent
 from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_exponential, wait_random
@@ -31,6 +31,11 @@ from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples, shared_metrics
 from swarmproof.users.f00d.session import ACK_SESSIONS, FramedAck, RawAck
 
+if TYPE_CHECKING:
+    from locust import User
+
+    from swarmproof.users.f00d.user import F00DUser
+
 #: The failures without a reply, which are retried.
 RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)
 #: The members of a framed acknowledgement that are always compared. So is `state`, if it is a boolean.
@@ -43,7 +48,7 @@ class F00DClient(CheckingClient):
     request_type = "f00d"
     timeout_option = "f00d_timeout"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "F00DUser", endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self._ack: str = options.value(parsed, "ack")
         self._framed = self._ack == "framed"
@@ -78,7 +83,7 @@ class F00DClient(CheckingClient):
         """In a cluster, a command that one node may have applied is not sent to another."""
         return (ConnectFailed,) if (self.user_url or self._endpoint).nodes else RETRIED
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         lane = super().for_lane(user)
         if not self._reuses:
             lane.connection = lane.make_connection_to(self._endpoint)

@@ -16,6 +16,7 @@ from swarmproof.users.grpc.accounts import LoadAccounts
 from swarmproof.users.grpc.server import Server, tls_context
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
     from swarmproof.users.grpc.channel import Channel
@@ -49,7 +50,7 @@ class GrpcClient(BaseClient):
 
     request_type = "grpc"
 
-    def __init__(self, user: Any, target: Host) -> None:
+    def __init__(self, user: "User", target: Host) -> None:
         super().__init__(user, Endpoint(*target.addresses[0]))
         parsed, on_stray = user.environment.parsed_options, self.recording.stray
         self._server = server_of(
@@ -64,7 +65,7 @@ class GrpcClient(BaseClient):
         self._accounts = LoadAccounts(self)
         self.channel = channel_class()(self._server, self._accounts)
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         lane = super().for_lane(user)
         self._accounts.new_lanes.append(lane)
         return lane

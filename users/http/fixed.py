@@ -29,6 +29,7 @@ from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.round_trips import Trip
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 
@@ -123,7 +124,7 @@ class FixedClient(Client):
     request_type = "HTTP"
     connects_ahead = False
 
-    def __init__(self, user: Any, encoder: Encoder, terms: Terms, mix: Mix, cookies: Cookies) -> None:
+    def __init__(self, user: User, encoder: Encoder, terms: Terms, mix: Mix, cookies: Cookies) -> None:
         address = encoder.base.place.address
         self.terms = terms
         self.mix = mix

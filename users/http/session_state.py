@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Iterable
 from http.cookiejar import Cookie
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
@@ -17,6 +17,9 @@ from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.pool import Pool
 from swarmproof.users.http.transport.round_trips import RoundTrips
 from swarmproof.users.http.verbs import Verbs
+
+if TYPE_CHECKING:
+    from swarmproof.users.http.user import FastHttpUser
 
 
 class SessionState(Verbs):
@@ -36,7 +39,14 @@ class SessionState(Verbs):
     verify = Refused()
 
     def __init__(
-        self, user: Any, encoder: Encoder, pool: Pool, *, owns_pool: bool, max_redirects: int, max_retries: int
+        self,
+        user: "FastHttpUser",
+        encoder: Encoder,
+        pool: Pool,
+        *,
+        owns_pool: bool,
+        max_redirects: int,
+        max_retries: int,
     ) -> None:
         self.user = user
         self.request_name = None  # here and not only in the class, where looking it up takes longer
@@ -128,7 +138,7 @@ class SessionState(Verbs):
             )
         return recording
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "FastHttpUser") -> Self:
         """Return a copy of this session, sharing its connections and cookies, for another lane (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user

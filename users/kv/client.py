@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 from time import monotonic_ns
-from typing import Any, ClassVar, Final, Self, TypeGuard
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, TypeGuard
 
 import gevent
 
@@ -61,6 +61,9 @@ from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.store import Standing, Store
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.kv.reading import Reading
+
+if TYPE_CHECKING:
+    from locust import User
 
 # One node gets this long for one attempt, then another is asked: a paused leader never answers, and the rest of
 # the cluster elects a new one in less.
@@ -146,7 +149,7 @@ class KvClient(BaseClient):
     #: Why a request to one given node last failed.
     last_error = ""
 
-    def __init__(self, user: Any, target: Host) -> None:
+    def __init__(self, user: "User", target: Host) -> None:
         self.deadline_s: float = options.value(user.environment.parsed_options, "timeout")
         self.read_back: int = options.value(user.environment.parsed_options, "read_back")
         host, port = target.addresses[0]
@@ -167,7 +170,7 @@ class KvClient(BaseClient):
         self._acknowledged_by: Node | None = None  # its last write
         self._written: deque[str] = deque(maxlen=self.read_back)
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         lane = super().for_lane(user)
         lane._begin_session()
         return lane

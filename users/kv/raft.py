@@ -4,7 +4,7 @@ Retries keep the client id and sequence number, so the cluster applies the opera
 record.
 """
 
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from locust.env import Environment
 
@@ -135,7 +135,7 @@ class RaftKvUser(KvUser):
         return client_at(self, target)
 
 
-def client_at(user: Any, target: Host) -> RaftKvClient:
+def client_at(user: KvUser, target: Host) -> RaftKvClient:
     """The client that speaks as the nodes at this host do."""
     if reference := scheme_of(target.scheme).client:
         own, login = _store_address(type(user), user.environment) or (target, Login())

@@ -4,7 +4,7 @@ The fast path decides only successes. Everything else takes the general path, an
 """
 
 from collections.abc import Collection
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 from orjson import dumps, loads
@@ -28,6 +28,11 @@ from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 
+if TYPE_CHECKING:
+    from locust import User
+
+    from swarmproof.users.rpc.json_rpc import JsonRpcUser
+
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame
 _new_tuple: Final = tuple.__new__
@@ -38,7 +43,7 @@ class JsonCallClient(MethodClient):
 
     __slots__ = ("_message", "_result_class", "has_fast_path")
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         is_batched = isinstance(self.connection, BatchedConnection)
         has_hooks = self._has_check or self.connector.has_leader_hint or Rehearsal.journal is not None
@@ -126,7 +131,7 @@ class JsonRpcClient(JsonCallClient):
 
     request_type = "jsonrpc"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "JsonRpcUser", endpoint: Endpoint) -> None:
         if user.framing not in _FRAMINGS:
             raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)

@@ -10,7 +10,7 @@ After either the connection is dropped: what was under way on it may still come.
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from time import monotonic_ns
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import gevent
 
@@ -25,6 +25,9 @@ from swarmproof.users.kv.client import NO_LEADER, Attempts, KvClient
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.store.connections import Access, Connections
 from swarmproof.users.store.further import FurtherClient
+
+if TYPE_CHECKING:
+    from locust import User
 
 
 class StoreCluster(Cluster):
@@ -51,7 +54,7 @@ class StoreClient(FurtherClient):
     names_tombstones = False
     tells_what_cas_saw = False
 
-    def __init__(self, user: Any, target: Host, access: Access) -> None:
+    def __init__(self, user: "User", target: Host, access: Access) -> None:
         super().__init__(user, target)
         self._access = access
         self._connections = self._new_connections()
@@ -70,7 +73,7 @@ class StoreClient(FurtherClient):
     def _new_connections(self) -> Connections:
         return Connections(self.user, self.cluster, self._access, self._on_connect)
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         lane = super().for_lane(user)
         lane._connections = lane._new_connections()
         self._lanes.append(lane)

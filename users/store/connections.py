@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic_ns
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import gevent
 from gevent.lock import RLock
@@ -20,6 +20,9 @@ from swarmproof.targets.stores.store import Node as Place
 from swarmproof.targets.stores.store import Store
 from swarmproof.users.kv.client import ReadFailed
 from swarmproof.users.kv.cluster import Cluster, Node
+
+if TYPE_CHECKING:
+    from swarmproof.users.store.base import StoreBaseUser
 
 # What a library may take to end a connection, which may be to a node that is gone.
 DISCONNECT_WITHIN_S: Final = 1.0
@@ -61,7 +64,7 @@ class Connections:
     """Opened when they are needed. `on_connect(started_ns, ended_ns, None)` hears of each."""
 
     def __init__(
-        self, user: Any, cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
+        self, user: "StoreBaseUser", cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
     ) -> None:
         self._user = user
         self._cluster = cluster

@@ -95,7 +95,7 @@ class WebSocketPerformanceClient(Client):
 
     request_type = "websocket"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "WebSocketPerformanceUser", endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self._is_alone: bool = options.value(parsed, "alone")
         size_bytes: int = user.payload_bytes(parsed)

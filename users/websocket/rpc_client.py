@@ -5,7 +5,7 @@ A malformed reply fails only its request, and the connection stays open. The cod
 protocols/calls/reference_rpc.py.
 """
 
-from typing import Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
@@ -30,6 +30,9 @@ from swarmproof.users.rpc.json_rpc_client import JsonCallClient
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_session import RpcSession
 
+if TYPE_CHECKING:
+    from locust import User
+
 # Codes that may appear in the failure table; a server could invent any number.
 _KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})
 
@@ -52,7 +55,7 @@ class WebSocketRpcClient(JsonCallClient):
     has_small_ids = False
     call_class = _SlowCall
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         self.dialect: Dialect = options.value(user.environment.parsed_options, "dialect")
         self.dialects_seen = DialectsSeen()
         # Such a subclass expects all calls to pass through `perform` and `is_right`.

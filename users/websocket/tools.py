@@ -11,7 +11,7 @@ import os
 import random
 from collections.abc import Collection
 from pathlib import Path
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
@@ -43,6 +43,9 @@ from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Ga
 from swarmproof.users.websocket.tools_session import ToolAnswer as ToolAnswer  # noqa: PLC0414
 from swarmproof.users.websocket.user import WebSocketUser
 
+if TYPE_CHECKING:
+    from locust import User
+
 TOKEN_VARIABLE: Final = "SWARMPROOF_TOKEN"
 
 options.OPTIONS["token_file"] = {
@@ -67,7 +70,7 @@ class WebSocketToolsClient(CallClient):
 
     request_type = "tools"
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         self._token = read_token(options.value(user.environment.parsed_options, "token_file"))
         self.session_id = f"user-{random.getrandbits(64):016x}"
         super().__init__(user, endpoint)

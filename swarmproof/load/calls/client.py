@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from functools import cached_property
 from time import monotonic_ns
-from typing import Any, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from gevent.event import Event
 
@@ -28,6 +28,9 @@ from swarmproof.protocols.json_text import allow_long_integers
 from swarmproof.records.measurements.roles import Role
 from swarmproof.targets.stores.store import NotDone
 
+if TYPE_CHECKING:
+    from locust import User
+
 #: A reader's list of everything that a run wrote is one message.
 READER_MESSAGE_BYTES: Final = 512 << 20
 
@@ -49,7 +52,7 @@ class CallClient(CheckingClient):
     has_streams = False
     _stream_call: _StreamCall | None = None
 
-    def __init__(self, user: Any, endpoint: Endpoint) -> None:
+    def __init__(self, user: "User", endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         allow_long_integers()
         self.recording.has_streams = self.has_streams
@@ -60,7 +63,7 @@ class CallClient(CheckingClient):
         #: Whether the user has `sent_at(payload)`, which times pushes.
         self.has_sent_at = False
 
-    def for_lane(self, user: Any) -> Self:
+    def for_lane(self, user: "User") -> Self:
         lane = super().for_lane(user)
         lane.last_sent_ns = self.latest_request_ns
         self.inbox.lanes.append(lane)

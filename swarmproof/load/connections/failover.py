@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Callable, Iterator, Sequence
 from random import uniform
 from time import monotonic
-from typing import Any, Final
+from typing import TYPE_CHECKING, Final
 
 import gevent
 
@@ -19,6 +19,9 @@ from swarmproof.protocols.host_forms import HostForm
 from swarmproof.records.measurements.latency_recorder import FAILED, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.user_life import life_of
+
+if TYPE_CHECKING:
+    from locust import User
 
 #: The range of the interval between two connections to a node that is up but does not serve, as during an election.
 #: It does not grow, because it adds to the measured recovery.
@@ -32,7 +35,7 @@ class Failover:
 
     __slots__ = ("_choice", "_dialled_s", "_dialling", "_use_node", "_user", "address", "nodes")
 
-    def __init__(self, user: Any, nodes: Sequence[tuple[str, int]], use_node: Callable[[str], None]) -> None:
+    def __init__(self, user: "User", nodes: Sequence[tuple[str, int]], use_node: Callable[[str], None]) -> None:
         self._user = user
         self.nodes = {format_address(*node): node for node in nodes}
         self._use_node = use_node
@@ -94,7 +97,7 @@ def _address_in(hint: str) -> str:
     return str(form.nodes[0]) if form else ""
 
 
-def _next_turn(user: Any) -> int:
+def _next_turn(user: "User") -> int:
     """Number the users of a class. Each class and each worker begins at another node."""
     turns = _NODE_TURNS.get_or_create(user.environment, dict)
     first = len(turns) + getattr(user.environment.runner, "worker_index", 0)

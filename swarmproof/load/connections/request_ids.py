@@ -13,9 +13,12 @@ connection is recognised, however old, without keeping a single id.
 
 import itertools
 import os
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from swarmproof.protocols.errors import LocalProtocolError
+
+if TYPE_CHECKING:
+    from locust import User
 
 # 2**64 divided by the golden ratio, odd: consecutive ids land far apart (Knuth, TAOCP 6.4).
 _STEP: Final = 0x9E3779B97F4A7C15
@@ -107,7 +110,7 @@ class SmallIds(IdSpace):
         return Origin(self._lanes, number) if number and 0 <= request_id <= self.mask else None
 
 
-def needs_small_ids(user: Any) -> bool:
+def needs_small_ids(user: "User") -> bool:
     """Whether the user's `id_bits` rules out the default ids. Raises LocalProtocolError."""
     bits = getattr(user, "id_bits", JSON_BITS)
     if type(bits) is not int or not SMALL_BITS <= bits <= 64:

@@ -17,6 +17,8 @@ from swarmproof.load.scheduling.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
+    from locust import User
+
     from swarmproof.load.engine.connection import EngineConnection
     from swarmproof.load.engine.loop import Engine
 
@@ -109,7 +111,7 @@ class OpenTurns:
             self._load.give_back(unsent)
 
 
-def turns_of(engine: "Engine", user: Any) -> Turns:
+def turns_of(engine: "Engine", user: "User") -> Turns:
     """The open load of the user's run if it has one, or what its `wait_time` asks for."""
     load = ARRIVAL_QUEUE.get(user.environment)
     if load is not None:

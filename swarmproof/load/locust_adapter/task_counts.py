@@ -7,6 +7,7 @@ from types import AsyncGeneratorType, CoroutineType, FunctionType
 from typing import Any
 
 from gevent import getcurrent, sleep
+from locust import User
 from locust.exception import StopUser
 from locust.user.task import DefaultTaskSet, TaskSet
 
@@ -101,7 +102,7 @@ def _lane_of(greenlet: Any) -> Lane:
 
 
 @bookkeeping
-def _end_by(error: BaseException, user: Any, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
+def _end_by(error: BaseException, user: User, ordinary_end: Callable[[], TaskEnd]) -> TaskEnd:
     """Return how an exception has ended a task. `ordinary_end` calls `_end_of`."""
     if is_cut_off(error, user):
         return TaskEnd.CUT_OFF

@@ -26,7 +26,7 @@ def is_task_set(task: Any) -> bool:
     return isinstance(task, type) and issubclass(task, TaskSet)
 
 
-def declared_tasks(user: Any) -> set[str]:
+def declared_tasks(user: User) -> set[str]:
     """Return the names of a user's tasks, including those of its task sets."""
     return {task_name(task) for holder in _holders(user) for task in holder.tasks if not is_task_set(task)}
 
@@ -55,7 +55,7 @@ def limitable_tasks(user_class: type, tags: Collection[str], excluded: Collectio
     return names
 
 
-def unrunnable_functions(user: Any) -> set[str]:
+def unrunnable_functions(user: User) -> set[str]:
     """Return the names of the tasks and hooks that are `async def` or contain `yield`. Calling one runs nothing."""
     tests = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
     functions = []

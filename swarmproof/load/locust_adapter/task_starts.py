@@ -14,7 +14,7 @@ from time import monotonic_ns
 from typing import Any
 
 from gevent import GreenletExit, getcurrent
-from locust import SequentialTaskSet
+from locust import SequentialTaskSet, User
 from locust.exception import InterruptTaskSet, StopTest, StopUser
 from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 from locust.user.users import PytestUser
@@ -94,7 +94,7 @@ def has_fresh_sessions(class_name: str) -> bool:
     return class_name in _fresh_classes
 
 
-def current_gate(user: Any) -> GreenletSchedule | None:
+def current_gate(user: User) -> GreenletSchedule | None:
     """Return the gate of the current greenlet, which runs this user. The first call may wait for the load to start."""
     state = greenlet_state(getcurrent())
     if not state.is_enrolled:

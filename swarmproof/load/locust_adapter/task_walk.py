@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from gevent import getcurrent
-from locust import MarkovTaskSet, SequentialTaskSet, TaskSet
+from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.dispatch import UsersDispatcher
 from locust.env import Environment
 from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopUser
@@ -106,7 +106,7 @@ class TaskWalk:
         """Grows whenever a task that was due begins."""
         return len(self.begun) + self._reopened
 
-    def retry(self, user: Any, tasks: set[TaskKey]) -> bool:
+    def retry(self, user: User, tasks: set[TaskKey]) -> bool:
         """Make these tasks due again, and return whether any is."""
         leaves = _leaves(type(user), _tasks_of(user), set())
         self._retried = {key for key in leaves if key in tasks and not self._only_ends_sequence(*key)}
@@ -125,11 +125,11 @@ class TaskWalk:
         is_last = issubclass(holder, SequentialTaskSet) and task is _tasks_of(holder)[-1]
         return is_last and (holder, task) not in self._returned
 
-    def names(self, user: Any) -> list[str]:
+    def names(self, user: User) -> list[str]:
         """Return the names of all tasks of a user."""
         return list(dict.fromkeys(self._name(*pair) for pair in _leaves(type(user), _tasks_of(user), set())))
 
-    def remaining(self, user: Any) -> list[str]:
+    def remaining(self, user: User) -> list[str]:
         pairs = _leaves(type(user), _tasks_of(user), set())
         return list(dict.fromkeys(self._name(*pair) for pair in pairs if self._is_due(*pair)))
 

@@ -42,11 +42,11 @@ class SpikeGroup(Group):  # type: ignore[misc]
         self.instances.add(self)
 
 
-def is_added_by_spike(user: Any) -> bool:
+def is_added_by_spike(user: User) -> bool:
     return isinstance(vars(user).get("_group"), SpikeGroup)
 
 
-def state_of(user: Any) -> str | None:
+def state_of(user: User) -> str | None:
     state: str | None = user._state
     return state
 
@@ -56,7 +56,7 @@ def set_port(user_class: Any, port: int | str) -> None:
     user_class.port = port
 
 
-def set_state(user: Any, state: str) -> None:
+def set_state(user: User, state: str) -> None:
     user._state = state
 
 
@@ -82,7 +82,7 @@ def was_told_to_stop(greenlet: Any) -> bool:
     return greenlet_state(greenlet).was_told_to_stop
 
 
-def wait_interruptibly(user: Any, source: Any) -> Any:
+def wait_interruptibly(user: User, source: Any) -> Any:
     """Return `source.wait()`. Meanwhile the user can be stopped at once, as during think time."""
     if user._state != RUNNING:
         return source.wait()
@@ -92,27 +92,27 @@ def wait_interruptibly(user: Any, source: Any) -> Any:
     return result
 
 
-def set_task_set(user: Any, task_set: TaskSet | None) -> None:
+def set_task_set(user: User, task_set: TaskSet | None) -> None:
     """Replace the root task set, at the latest in `on_start`."""
     patches.replace(user, "_taskset_instance", task_set)
 
 
-def set_greenlet(user: Any, greenlet: Any) -> None:
+def set_greenlet(user: User, greenlet: Any) -> None:
     """Set `user.greenlet` of a user that Locust did not start."""
     user._greenlet = greenlet
 
 
-def replace_run(user: Any, run: Callable[[], None]) -> None:
+def replace_run(user: User, run: Callable[[], None]) -> None:
     """Have the greenlet of a user that was just spawned call `run` instead of the user's method."""
     patches.replace(user, "run", run)
 
 
-def wrap_on_stop(user: Any, wrapper: Callable[[Callable[[], None]], None]) -> None:
+def wrap_on_stop(user: User, wrapper: Callable[[Callable[[], None]], None]) -> None:
     """Call `wrapper` with one user's `on_stop`, instead of that."""
     patches.replace(user, "on_stop", partial(wrapper, user.on_stop))
 
 
-def unwrap_on_stop(user: Any) -> None:
+def unwrap_on_stop(user: User) -> None:
     vars(user).pop("on_stop", None)
 
 
@@ -134,7 +134,7 @@ def has_http_fixture(user_class: type) -> bool:
 def run_pytest_user(user: Any) -> None:
     """Run a user that was made from a pytest function in the task loop, which its `run` replaces."""
 
-    def run_functions(user: Any) -> None:
+    def run_functions(user: PytestUser) -> None:
         for function, fixture in zip(user.functions, user.fixtures, strict=True):
             try:
                 function.obj(fixture)
@@ -199,7 +199,7 @@ def never_thinks(user_class: Any) -> bool:
     return wait_time is None or _argument_of("constant", wait_time) == 0
 
 
-def pacing_s(user: Any) -> float:
+def pacing_s(user: User) -> float:
     """Return the period of a user with `constant_pacing` or `constant_throughput`, and 0 for any other."""
     return _argument_of("constant_pacing", getattr(user, "wait_time", None)) or 0.0
 

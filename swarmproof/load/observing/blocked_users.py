@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
 from locust.runners import Runner
@@ -32,6 +32,9 @@ from swarmproof.records.tracking import script_objects
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.lineage import lineage
 from swarmproof.records.tracking.stream_life import open_streams
+
+if TYPE_CHECKING:
+    from locust import User
 
 #: A task that sleeps for this long is thinking. Shorter sleeps without any request are a loop that polls for a result.
 THINKING_FROM_S: Final = 1.0
@@ -108,7 +111,7 @@ class BlockedUsers:
         for greenlet in list(self._waits):
             self._record(greenlet)
 
-    def _inspect(self, greenlet: Any, user: Any) -> None:
+    def _inspect(self, greenlet: Any, user: "User") -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
         state, running, sent_ns = greenlet_state(greenlet), greenlet, 0
         if slot := state.slot:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gevent import GreenletExit
+from locust import User
 from locust.env import Environment
 from locust.exception import StopTest, StopUser
 
@@ -146,7 +147,7 @@ class UserCensus:
         self._asked |= {name: count for name, count in counts.items() if name not in self._with_load}
 
     @guarded
-    def _on_user_start(self, user: Any) -> None:
+    def _on_user_start(self, user: User) -> None:
         if not self._is_loading or is_visitor(user):
             return
         class_name = type(user).__name__
@@ -170,7 +171,7 @@ class UserCensus:
         self._running[class_name] += 1
 
     @guarded
-    def _on_user_end(self, user: Any, life: UserLife, greenlet: Any) -> None:
+    def _on_user_end(self, user: User, life: UserLife, greenlet: Any) -> None:
         unwrap_on_stop(user)  # its reference cycle would keep the user's sockets open
         life.service.close(time.monotonic_ns())
         class_name = life.class_name
@@ -205,7 +206,7 @@ class UserCensus:
             count_if_idle(life)
 
     @guarded
-    def _list_tasks(self, user: Any) -> None:
+    def _list_tasks(self, user: User) -> None:
         """The tasks are read when the first one begins, because `on_start` can choose them."""
         if (class_name := type(user).__name__) not in self._listed_classes:
             self._listed_classes.add(class_name)
@@ -255,7 +256,7 @@ def _report_task(class_name: str, scope: TaskScope, name: str, runs: TaskRuns) -
             account.task_ends[name][end] += count
 
 
-def _is_asleep(user: Any) -> bool:
+def _is_asleep(user: User) -> bool:
     """The engine's users are always in the waiting state. The scheduler wakes a free user in order to end it."""
     if (gate := greenlet_state(user.greenlet).pool_gate) is not None and gate.lacks_work:
         return True
@@ -263,7 +264,7 @@ def _is_asleep(user: Any) -> bool:
 
 
 @guarded
-def note_end(user: Any) -> None:
+def note_end(user: User) -> None:
     """Note why a user stops. Call it while the exception that stops the user is handled, before any `on_stop`."""
     life, error = life_of(user.greenlet), sys.exception()
     is_stop = isinstance(error, StopUser | StopTest | GreenletExit) and not isinstance(error, VisitOver)
@@ -286,12 +287,12 @@ def _known_host(user_class: type, environment: Environment) -> str:
     return host if isinstance(host, str) else ""
 
 
-def _note_end_and_stop(user: Any, on_stop: Any, *arguments: Any, **named: Any) -> Any:
+def _note_end_and_stop(user: User, on_stop: Any, *arguments: Any, **named: Any) -> Any:
     note_end(user)
     return on_stop(*arguments, **named)
 
 
-def _end_of(user: Any, life: UserLife, error: BaseException | None) -> UserEnd:
+def _end_of(user: User, life: UserLife, error: BaseException | None) -> UserEnd:
     end = partial(UserEnd, _this_second(), line=_script_line(error), tasks=life.tasks)
     if error is not None and not isinstance(error, StopUser | StopTest | GreenletExit):
         return end(EndCause.EXCEPTION, type(error).__name__)

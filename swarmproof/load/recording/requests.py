@@ -62,6 +62,7 @@ from swarmproof.records.tracking.stream_life import waiting_since_ns
 from swarmproof.records.tracking.user_life import count_request, fail_task, life_of, note_request_name, sender_of
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 # Locust's start_time is seconds since the epoch; ours are monotonic. One offset for the process: the table of
@@ -143,7 +144,7 @@ class Recording:
 
     @staticmethod
     @bookkeeping
-    def of_user(user: Any, request_type: str, url: str) -> Recording:
+    def of_user(user: User, request_type: str, url: str) -> Recording:
         recording = Recording(user.environment, request_type, url, user.context, type(user).__name__)
         recording.user = user
         return recording

@@ -8,6 +8,7 @@ from time import monotonic_ns
 from typing import Any, Final
 
 from gevent.pool import Group
+from locust import User
 from locust.env import Environment
 from locust.runners import locust_exception_handler
 
@@ -55,6 +56,6 @@ class AddedUsers:
         self._ended_ns += monotonic_ns() - self._running.pop(greenlet)[1]
 
 
-def _stop(user: Any, *, at_once: bool) -> None:
+def _stop(user: User, *, at_once: bool) -> None:
     if not user.greenlet.dead and (at_once or not was_told_to_stop(user.greenlet)):
         user.stop(force=at_once or state_of(user) is None)  # it has no state if its class replaces `run`

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import gevent
 from gevent.event import Event
@@ -26,6 +26,7 @@ from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS
 from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 #: How often an executor looks whether its last work is done.
@@ -115,15 +116,15 @@ class Executor:
 
     # What users call.
 
-    def schedules(self, user: Any) -> bool:
+    def schedules(self, user: User) -> bool:
         return type(user).__name__ in self.scheduled
 
-    def enrol(self, user: Any) -> Gate | None:
+    def enrol(self, user: User) -> Gate | None:
         """Return the gate of the current greenlet, or None if its tasks need none."""
         wait_interruptibly(user, self._is_open)
         return None
 
-    def new_pace(self, user: Any) -> Pace:
+    def new_pace(self, user: User) -> Pace:
         """Return the clock for a lane of one of swarmproof's users."""
         return Pace()
 
@@ -187,7 +188,7 @@ class Executor:
             self, class_name, self.tallies[class_name], keeps_think_time=not self._has_rate, has_load=self.has_load
         )
 
-    def gate_for(self, user: Any) -> Gate:
+    def gate_for(self, user: User) -> Gate:
         gate = (self.pool and self.pool.current_gate()) or self.new_gate(type(user).__name__)
         gate.user = user
         return gate

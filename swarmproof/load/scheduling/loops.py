@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import gevent
 
@@ -21,6 +21,7 @@ from swarmproof.load.scheduling.messages import SHARED, Order, Status
 from swarmproof.records.loads.profile import LoadGroup
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 #: A stock lasts for so many ticks: longer than a message to a busy master and back, and little to lose with a worker.
@@ -155,7 +156,7 @@ class ClosedLoop(Executor):
 
     # Tasks.
 
-    def enrol(self, user: Any) -> Gate:
+    def enrol(self, user: User) -> Gate:
         if self.pool is None:
             super().enrol(user)
         return self.gate_for(user)

@@ -36,6 +36,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.own_lateness import own_lateness
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 logger = logging.getLogger(__name__)
@@ -145,7 +146,7 @@ class RequestRate(RateExecutor):
         self.queue = ArrivalQueue(self._arrivals)
         self.queue.on_give_back = self._report
 
-    def new_pace(self, user: Any) -> Pace:
+    def new_pace(self, user: User) -> Pace:
         return OpenPace(self.queue, user) if self.schedules(user) else Pace()
 
     def status(self, *, is_complete: bool) -> Status:
@@ -208,10 +209,10 @@ class TaskRate(RateExecutor):
             self._expire_backlog(user_class)
         super().tick()
 
-    def new_pace(self, user: Any) -> Pace:
+    def new_pace(self, user: User) -> Pace:
         return TaskPace() if self.schedules(user) else Pace()
 
-    def enrol(self, user: Any) -> Gate | None:
+    def enrol(self, user: User) -> Gate | None:
         if not self.schedules(user):
             return super().enrol(user)
         gate = self.gate_for(user)

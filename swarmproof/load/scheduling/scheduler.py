@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 import gevent
-from locust import TaskSet, events
+from locust import TaskSet, User, events
 from locust.env import Environment
 from locust.exception import RPCError
 from locust.runners import STATE_RUNNING, STATE_SPAWNING, MasterRunner, WorkerRunner
@@ -91,12 +91,12 @@ class Scheduler:
 
     # For users.
 
-    def executor_of(self, user: Any) -> Executor | None:
+    def executor_of(self, user: User) -> Executor | None:
         """Return None outside a scheduled test."""
         participant = self._participant
         return participant.by_class.get(type(user).__name__) if participant and not participant.is_stopped else None
 
-    def enrol(self, user: Any) -> Gate | None:
+    def enrol(self, user: User) -> Gate | None:
         """Return the gate of the current greenlet, or None if it has none. This may wait until the clock starts."""
         executor = self._participant.by_class.get(type(user).__name__) if self._participant else None
         return executor.enrol(user) if executor else None

@@ -32,6 +32,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.group_blocks import current_clocks
 
 if TYPE_CHECKING:
+    from locust import User
     from locust.env import Environment
 
 _OPTIONS: Final = ("rate", "rate_counts", "arrivals", "max_lateness", "arrivals_seed", "iterations")
@@ -53,7 +54,7 @@ class OpenPace(Pace):
 
     __slots__ = ("_held_ns", "_is_first_turn", "_load", "_task_requests", "_user")
 
-    def __init__(self, load: ArrivalQueue, user: Any) -> None:
+    def __init__(self, load: ArrivalQueue, user: User) -> None:
         super().__init__()
         self._load = load
         self._user = user
@@ -161,18 +162,18 @@ class TaskPace(Pace):
         self.returned_ns = 0
 
 
-def _executor_of(user: Any) -> Any:
+def _executor_of(user: User) -> Any:
     scheduler = SCHEDULER.get(user.environment)
     return scheduler.executor_of(user) if scheduler else None
 
 
-def new_pace(user: Any) -> Pace:
+def new_pace(user: User) -> Pace:
     """Return the clock for a lane of this user."""
     pace: Pace = executor.new_pace(user) if (executor := _executor_of(user)) else Pace()
     return pace
 
 
-def has_rate(user: Any) -> bool:
+def has_rate(user: User) -> bool:
     """Whether this user's class is under `--rate`, or has a `Load` with a rate."""
     return bool((executor := _executor_of(user)) and executor.group.rate_stages)
 

@@ -7,7 +7,7 @@ only to spare the trip. What etcd says it did not propose is `fail`; all other e
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.connection import Connection
 from swarmproof.load.connections.session import Session
@@ -23,6 +23,9 @@ from swarmproof.targets.stores.address import Login
 from swarmproof.users.kv.cluster import Cluster, KvAnswer, KvSession, Node
 from swarmproof.users.kv.keys import MAX_APPENDED_BYTES
 from swarmproof.users.kv.raft import RaftKvClient
+
+if TYPE_CHECKING:
+    from locust import User
 
 # Of a revision and its request key.
 _OVERHEAD_BYTES: Final = 256
@@ -68,7 +71,7 @@ class EtcdKvClient(RaftKvClient):
     cluster_class = EtcdCluster
     names_tombstones = False
 
-    def __init__(self, user: Any, target: Host, login: Login | None = None, run_mark: str = "") -> None:
+    def __init__(self, user: "User", target: Host, login: Login | None = None, run_mark: str = "") -> None:
         """`run_mark` is set on a cluster that we did not start."""
         self._login = login or Login()
         nodes = self._login.nodes(target)

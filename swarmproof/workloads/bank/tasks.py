@@ -2,11 +2,14 @@
 
 import random
 from collections.abc import Sequence
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
+
+if TYPE_CHECKING:
+    from swarmproof.users.store.base import StoreBaseUser
 
 MOST_MOVED: Final = 5
 
@@ -17,7 +20,7 @@ class Bank(Workload):
     needs: ClassVar = ("transfer", "balances")
     tasks: ClassVar = {"transfer": 3, "read": 1}
 
-    def __init__(self, user: Any) -> None:
+    def __init__(self, user: "StoreBaseUser") -> None:
         super().__init__(user)
         self._accounts: list[str] = []
 

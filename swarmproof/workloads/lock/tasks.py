@@ -10,7 +10,7 @@ holder sends nothing, so another user must be left to keep the load going, and a
 import random
 from collections.abc import Sequence
 from time import monotonic
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakSet
 
 import gevent
@@ -18,6 +18,9 @@ from gevent.event import Event
 
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
+
+if TYPE_CHECKING:
+    from swarmproof.users.store.base import StoreBaseUser
 
 #: How long a lock is held, and how long one waits after it was taken.
 HOLD_S: Final = 0.005
@@ -59,7 +62,7 @@ class Lock(Workload):
     _takers: ClassVar[WeakSet[Any]] = WeakSet()
     _late: ClassVar[dict[Any, str]] = {}
 
-    def __init__(self, user: Any) -> None:
+    def __init__(self, user: "StoreBaseUser") -> None:
         super().__init__(user)
         self._can_write = "guarded_write" in user.methods_at(user.address(user.environment)[0])
 

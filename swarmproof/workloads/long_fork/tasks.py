@@ -4,7 +4,7 @@ Two reads of which each shows something newer than the other saw the writes in d
 """
 
 from collections.abc import Sequence
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from swarmproof.users.kv.backlog import split_transaction
 from swarmproof.users.store.client import StoreClient
@@ -12,6 +12,9 @@ from swarmproof.users.store.steps import READ, WRITE
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
 from swarmproof.workloads.long_fork import NAME
+
+if TYPE_CHECKING:
+    from swarmproof.users.store.base import StoreBaseUser
 
 #: So many users count side by side, and read what all of them have.
 GROUP: Final = 8
@@ -26,7 +29,7 @@ class LongFork(Workload):
     #: By run the registers of each group.
     _groups: ClassVar[dict[str, list[list[str]]]] = {}
 
-    def __init__(self, user: Any) -> None:
+    def __init__(self, user: "StoreBaseUser") -> None:
         super().__init__(user)
         groups = self._groups.setdefault(user.keys.prefix, [])
         if not groups or len(groups[-1]) == GROUP:

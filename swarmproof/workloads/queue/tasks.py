@@ -4,12 +4,15 @@ What is in the queue when its leader fails is what may be lost. So more is sent 
 """
 
 from collections.abc import Sequence
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from swarmproof.users.kv.backlog import split_value
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.workloads.base import Workload
 from swarmproof.workloads.queue.final_read import drain
+
+if TYPE_CHECKING:
+    from swarmproof.users.store.base import StoreBaseUser
 
 #: When the load ends, what is under way has so much time: a receive that is cut off may have taken a message.
 FINISH_WITHIN_S: Final = 2.0
@@ -22,7 +25,7 @@ class Queue(Workload):
     tasks: ClassVar = {"send": 2, "receive": 1}
     split = staticmethod(split_value)
 
-    def __init__(self, user: Any) -> None:
+    def __init__(self, user: "StoreBaseUser") -> None:
         super().__init__(user)
         environment = user.environment
         environment.stop_timeout = max(environment.stop_timeout or 0.0, FINISH_WITHIN_S)

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 if TYPE_CHECKING:
     from swarmproof.users.kv.backlog import Split, Write
+    from swarmproof.users.kv.user import KvUser
+    from swarmproof.users.store.base import StoreBaseUser
     from swarmproof.users.store.client import StoreClient
 
 #: Each of Locust's workers gets a range of this many numbers.
@@ -30,7 +32,7 @@ class Workload:
     #: The names of the task methods, with their weights: {"append_and_read": 3, "read": 1}.
     tasks: ClassVar[dict[str, int]]
 
-    def __init__(self, user: Any) -> None:
+    def __init__(self, user: KvUser) -> None:
         from swarmproof.load import options
 
         #: The Locust user. Keys must begin with `user.keys.prefix`, which keeps the data of different runs apart.
@@ -65,7 +67,7 @@ class Workload:
 
 
 def _task(name: str) -> Callable[[Any], None]:
-    def task(user: Any) -> None:
+    def task(user: StoreBaseUser) -> None:
         getattr(user.workload, name)(user.client)
 
     task.__name__ = name

@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any, Final
 
 import gevent
-from locust import events
+from locust import User, events
 from locust.env import Environment
 
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
@@ -27,7 +27,7 @@ _NOT_SET_UP: Final = (AttributeError, NameError, TypeError, KeyError)
 class _Asker:
     """Asks one node for its role, and connects again after an error."""
 
-    def __init__(self, user: Any, access: Any, node: Any, set_up: Callable[[], None]) -> None:
+    def __init__(self, user: User, access: Any, node: Any, set_up: Callable[[], None]) -> None:
         self._user, self._access, self._node, self._set_up = user, access, node, set_up
         self._store: Any = None
 

@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple
 from gevent import GreenletExit, Timeout, getcurrent
 from geventhttpclient.connectionpool import ConnectionPool
 from geventhttpclient.response import HTTPConnectionClosed
-from locust import clients
+from locust import User, clients
 from locust.contrib import fasthttp
 from locust.env import Environment
 from locust.event import EventHook
@@ -109,7 +109,7 @@ def waiting_greenlets() -> list[Any]:
     return list(_in_flight)
 
 
-def last_request_ns(user: Any) -> int:
+def last_request_ns(user: User) -> int:
     """When the last request of a user's HTTP client ended, whether it was reported or not; 0 without such a request."""
     client = vars(user).get("client")
     is_stock = isinstance(client, clients.HttpSession | fasthttp.FastHttpSession)

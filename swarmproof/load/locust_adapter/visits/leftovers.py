@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import gevent
 from gevent import getcurrent
-from locust import TaskSet
+from locust import TaskSet, User
 from locust.clients import HttpSession
 from locust.contrib.fasthttp import FastHttpSession
 from locust.user.users import PytestUser
@@ -99,7 +99,7 @@ def _is_part(value: Any, visitor: Any) -> bool:
     return value is visitor or (isinstance(value, _WITH_USER) and value.user is visitor)
 
 
-def _close_sessions(user: Any) -> None:
+def _close_sessions(user: User) -> None:
     """Close the clients of Locust's user classes that have no `on_stop` for that. Ours close themselves."""
     for value in vars(user).get("fixtures", ()) if isinstance(user, PytestUser) else list(vars(user).values()):
         if isinstance(value, FastHttpSession) and value.user is user:

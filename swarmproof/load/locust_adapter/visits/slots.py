@@ -235,7 +235,7 @@ def new_user(user_class: Any, environment: Environment) -> Any:
     return user_class(environment)
 
 
-def is_visitor(user: Any) -> bool:
+def is_visitor(user: User) -> bool:
     return isinstance(vars(user).get("_group"), _Visitors)
 
 

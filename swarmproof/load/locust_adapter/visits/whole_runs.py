@@ -10,7 +10,7 @@ from time import monotonic_ns
 from typing import Any
 
 from gevent import GreenletExit
-from locust import SequentialTaskSet
+from locust import SequentialTaskSet, User
 from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.load.locust_adapter.listeners import ENDINGS
@@ -23,7 +23,7 @@ from swarmproof.records.service.task_times import TaskEnd, TaskScope
 from swarmproof.records.tracking.user_life import Lane, UserLife
 
 
-def is_cut_off(error: BaseException | None, user: Any) -> bool:
+def is_cut_off(error: BaseException | None, user: User) -> bool:
     """Whether this exception stops the user from outside."""
     return isinstance(error, GreenletExit) or (isinstance(error, StopUser) and user._state == STOPPING)
 
