@@ -146,7 +146,7 @@ ends_by_restart = property(_ends_by_restart)
 def keep_outage_fields(cls: Any) -> None:
     """An `Outage` derives its state from facts now. A program can still give it the released fields, and set them."""
     create = cls.__init__
-    derived = {
+    derived: dict[str, Any] = {
         **{name: attrgetter(f"decision.{name}") for name in ("state", "has_ended")},
         **{name: attrgetter(f"facts.{name}") for name in _OUTAGE_FACTS},
         "chance": lambda outage: outage.facts.chance if outage.decision.state.name == "FAILS" else 0.0,
@@ -163,7 +163,7 @@ def keep_outage_fields(cls: Any) -> None:
 
     def statable(name: str) -> property:
         def read(outage: Any) -> Any:
-            stated = getattr(outage.facts, "stated", ())
+            stated = getattr(outage.facts, "stated", {})
             return stated[name] if name in stated else derived[name](outage)
 
         def state(outage: Any, value: Any) -> None:
