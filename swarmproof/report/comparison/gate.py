@@ -40,6 +40,7 @@ from swarmproof.judge.outages.recovery import SECONDS
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.refused_calls import UNNAMED
+from swarmproof.report.comparison.busy_machine import added_by_machine_s
 from swarmproof.report.comparison.change import (
     FAILED,
     KEPT,
@@ -186,7 +187,18 @@ def _why_stalls_matter(change: Change, found: Outcome | NameOutcome, base: Conte
     for which, figures in (("base", (best_base, found.run)), ("run", (found.base, best_run))):
         if change.exceeded(found.base, found.run) != change.exceeded(*figures) == (found.outcome == KEPT):
             return f"the generator stalled in the {which}, which could have changed the outcome"
-    return _why_lateness_matters(change, found.base, found.run, base, run, is_kept=found.outcome == KEPT)
+    why = _why_lateness_matters(change, found.base, found.run, base, run, is_kept=found.outcome == KEPT)
+    return why or ("" if found.outcome == KEPT else _why_machine_matters(change, found.base, found.run, base, run))
+
+
+def _why_machine_matters(change: Change, base_s: float, run_s: float, base: Contents, run: Contents) -> str:
+    """What delays the generator also delays the servers on its machine."""
+    is_of_requests = change.statistic.is_ordered and not find_metric(run.latency, change.operation)
+    if not (change.above and is_of_requests and change.exceeded(base_s, run_s)):
+        return ""
+    if change.exceeded(base_s, run_s - added_by_machine_s(base.latency, run.latency)):
+        return ""
+    return "the machine of the generator and the servers was busier in the run, which could have changed the outcome"
 
 
 def _why_lateness_matters(

@@ -37,13 +37,16 @@ class Late(Stalling):
         case.latency.evidence.add({"lateness": self.lateness.take()})
         return case
 
-    def stored(self, folder):
+    def stored(self, folder, server=None):
         run, delta = RunDirectory(folder), self.recorder.take()
         run.prepare()
         with closing(LatencyLog(run.latency_dir / "worker.msgpack", "worker")) as log:
             log.append(delta | {"evidence": {"lateness": self.lateness.take()}})
         run.write_json("run.json", {"load": self.load | {"clock": delta["clock"]}})
-        return read_contents(run)
+        contents = read_contents(run)
+        if server:
+            contents.latency.evidence.load.classes["Caller"].addresses.add(server)
+        return contents
 
 
 @pytest.mark.parametrize(
@@ -98,6 +101,21 @@ def test_lateness_is_named_only_if_it_is_a_large_part_of_the_times(world, is_sai
 def test_lateness_decides_no_comparison(tmp_path, base, run, expected):
     runs = Late(**base).stored(tmp_path / "base"), Late(**run).stored(tmp_path / "run")
     assert [found.outcome for found in judge_changes([read_change("p50 > +20%")], *runs)] == [expected]
+
+
+@pytest.mark.parametrize(
+    ("server", "run", "outcome"),
+    [
+        ("127.0.0.1:80", {"late_s": 0.008, "took_s": 0.006}, "unknown"),
+        ("10.0.0.1:80", {"late_s": 0.008, "took_s": 0.006}, "FAILED"),
+        ("127.0.0.1:80", {"late_s": 0.002, "took_s": 0.006}, "FAILED"),
+        ("127.0.0.1:80", {"late_s": 0.02, "took_s": 0.09}, "FAILED"),
+    ],
+    ids=["busier", "remote server", "equally busy", "far slower"],
+)
+def test_a_busier_machine_explains_only_a_local_server_that_is_a_little_slower(tmp_path, server, run, outcome):
+    runs = Late(late_s=0.002).stored(tmp_path / "base", server), Late(**run).stored(tmp_path / "run", server)
+    assert [found.outcome for found in judge_changes([read_change("p50 > +20%")], *runs)] == [outcome]
 
 
 def test_the_wait_for_a_free_user_leaves_out_when_the_process_was_late(monkeypatch):
