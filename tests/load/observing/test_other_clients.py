@@ -14,15 +14,18 @@ import pytest
 from gevent import getcurrent
 from locust import FastHttpUser, HttpUser
 from locust.env import Environment
+from locust.rpc import Message
+from locust.stats import RequestStats
 from requests import Response
 
 from swarmproof.judge import judge
 from swarmproof.load.observing import other_clients
-from swarmproof.load.observing.other_clients import OthersRequests, record_all_requests
+from swarmproof.load.observing.other_clients import LoggedRequests, OthersRequests, record_all_requests
 from swarmproof.load.recording.statistics import Tally
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RUN_JSON
+from swarmproof.records.service.control_counts import UnaskedReply, control_counts
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from tests.load.observing.pages import SLOW_S, pages
 from tests.locustfiles.runs import run_locust
@@ -232,3 +235,17 @@ def test_a_locustfile_that_has_never_heard_of_us_runs_from_a_plan_to_a_verdict(c
     assert_exit(done, 4 if code else 0)
     assert "requests succeeded" in done.stdout
     assert (f"MISSED  the locustfile failed the test: it set exit code {code}" in done.stdout) is (code > 0)
+
+
+@pytest.mark.parametrize(("error", "failed"), [(UnaskedReply("duplicate"), 0), ("duplicate", 1)])
+def test_an_unasked_reply_is_in_locusts_table_but_fails_no_request(hear, monkeypatch, error, failed):
+    monkeypatch.setattr(recorder, "gatherers", type(recorder.gatherers)())
+    stats, before = RequestStats(), control_counts.locust_failures
+    logged = LoggedRequests(stats)
+    stats.log_request("RPC", "echo", 1, 0)
+    stats.log_error("RPC", "echo", error)
+    report = Message.unserialize(Message("stats", stats.serialize_errors(), "worker").serialize())
+    assert [row["error"] for row in report.data.values()] == ["duplicate"]
+    assert control_counts.locust_failures - before == failed
+    logged.parts()
+    assert recorded().outcomes("RPC echo") == (1 - failed, failed, 0, 0)
