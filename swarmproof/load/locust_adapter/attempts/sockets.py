@@ -20,6 +20,7 @@ from swarmproof.load.locust_adapter.connections.tls_sockets import (
     observe_tls_writes,
     wrap_tls_writes,
 )
+from swarmproof.load.locust_adapter.http_clients.unread_replies import wrap_socket_reads
 from swarmproof.load.locust_adapter.patches import Function, wrap
 from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.recorder import recorder
@@ -210,8 +211,7 @@ def observe_sockets() -> None:
     _is_observing = True
     wrap_writes()
     wrap_connects()
-    wrap(gevent.socket.socket, "recv", _receiving)
-    wrap(gevent.socket.socket, "recv_into", _receiving)
+    wrap_socket_reads(_receiving)
     wrap(ssl.SSLObject, "read", _receiving)
     observe_tls_writes(_after_send)
     observe_tls_reads(_received)

@@ -3,7 +3,7 @@
 import select
 import socket
 from collections.abc import Callable, Mapping
-from functools import partial
+from functools import cache, partial, wraps
 from time import monotonic_ns, time_ns
 from types import MethodType
 from typing import Any, Final
@@ -55,8 +55,8 @@ def _unread_ns(raw: Any) -> int:
 class _Reads:
     """Looks at a socket just before each read. `weight` is the number of requests for which this one stands."""
 
-    def __init__(self, in_flight: Mapping[Any, Any]) -> None:
-        self.in_flight = in_flight
+    def __init__(self) -> None:
+        self.in_flight: Mapping[Any, Any] = {}
         self.looks_left = self.until_ns = 0
 
     def read(self, original: Function, weight: int, sock: Any, *arguments: Any, **named: Any) -> Any:
@@ -79,28 +79,44 @@ class _Reads:
 class _Method:
     """Replaces a method of sockets. A wrapper would add a frame to every wait, and so hide blocked users."""
 
-    def __init__(self, original: Function, measured: Callable[..., Any], reads: _Reads) -> None:
-        self._original, self._measured, self._reads, self._in_flight = original, measured, reads, reads.in_flight
+    def __init__(self, original: Function, measured: Callable[..., Any]) -> None:
+        self.original, self._measured = original, measured
 
     def __get__(self, sock: Any, owner: type | None = None) -> Any:
         if sock is None:
-            return self._original
-        if (request := self._in_flight.get(getcurrent())) is not None:
-            reads, call_ns = self._reads, request.call_ns
-            if call_ns > reads.until_ns:
-                reads.looks_left, reads.until_ns = _LOOKS_PER_S, call_ns + NS_PER_S
-            if reads.looks_left > 0:
-                return partial(self._measured, self._original, 1, sock)
+            return self.original
+        if (request := _reads.in_flight.get(getcurrent())) is not None:
+            call_ns = request.call_ns
+            if call_ns > _reads.until_ns:
+                _reads.looks_left, _reads.until_ns = _LOOKS_PER_S, call_ns + NS_PER_S
+            if _reads.looks_left > 0:
+                return partial(self._measured, self.original, 1, sock)
             if not call_ns // NS_PER_US % _SAMPLED:
-                return partial(self._measured, self._original, _SAMPLED, sock)
-        return MethodType(self._original, sock)
+                return partial(self._measured, self.original, _SAMPLED, sock)
+        return MethodType(self.original, sock)
+
+
+_reads: Final = _Reads()
+
+
+@cache
+def _replace_methods() -> dict[str, _Method]:
+    methods: dict[str, Any] = {}
+    for name in ("recv", "recv_into", "_wait"):
+        methods[name] = _Method(getattr(gevent.socket.socket, name), _reads.wait if name == "_wait" else _reads.read)
+        add_method(gevent.socket.socket, name, methods[name])
+    return methods
 
 
 def measure_unread_replies(in_flight: Mapping[Any, Any]) -> None:
-    """Call it once. `in_flight` has the request, with its `call_ns`, of each greenlet that is in one."""
-    if not HAS_STAMPS:
-        return
-    reads, owner = _Reads(in_flight), gevent.socket.socket
-    for name, measured in (("recv", reads.read), ("recv_into", reads.read), ("_wait", reads.wait)):
-        method: Any = _Method(getattr(owner, name), measured, reads)
-        add_method(owner, name, method)
+    """`in_flight` has the request, with its `call_ns`, of each greenlet that is in one."""
+    if HAS_STAMPS:
+        _reads.in_flight = in_flight
+        _replace_methods()
+
+
+def wrap_socket_reads(make: Callable[[Function], Function]) -> None:
+    """As `wrap`, for `recv` and `recv_into` of gevent's sockets. A second patch there would replace this module's."""
+    for name in ("recv", "recv_into"):
+        method = _replace_methods()[name]
+        method.original = wraps(method.original)(make(method.original))
