@@ -126,7 +126,8 @@ def explain_crash(case: Case, period: FaultPeriod, sentence: str) -> dict[str, s
     victims = {name for fault in faults for name in fault.members}
     stores = [target for target in case.info.targets if any(member.name in victims for member in target.members)]
     of_stores = Case(case.divided, faults=case.faults, facts=RunInfo(targets=stores).to_json())
-    explanation = _with_advice(of_stores, sentence, *_findings_of_crash(faults[0].traits), what="loss in a crash")
+    findings = _findings_of_crash(period.kind_in(faults).traits)
+    explanation = _with_advice(of_stores, sentence, *findings, what="loss in a crash")
     return explanation if "next_step" in explanation else None
 
 

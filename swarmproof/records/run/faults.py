@@ -9,7 +9,14 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.redaction import redact_data
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
-from swarmproof.records.run.fault_traits import BUILT_IN, FaultTraits, FaultWording, kind_named, read_declared
+from swarmproof.records.run.fault_traits import (
+    BUILT_IN,
+    FaultKind,
+    FaultTraits,
+    FaultWording,
+    kind_named,
+    read_declared,
+)
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import FAULTS_JSONL, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.appending import append_text
@@ -194,6 +201,11 @@ class FaultPeriod(NamedTuple):
     @property
     def victims(self) -> str:
         return self.title.partition(" ")[2]
+
+    def kind_in(self, faults: Iterable[FaultRecord]) -> FaultKind:
+        """Return the traits and wording of its record. An export has no records, so its name decides there."""
+        records = self.records_in(faults)
+        return FaultKind(records[0].traits, records[0].wording) if records else kind_named(self.kind)
 
     def records_in(self, faults: Iterable[FaultRecord]) -> list[FaultRecord]:
         """Return the record that it was made from, which has the fault's traits, and any of the same period."""
