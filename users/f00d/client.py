@@ -75,6 +75,8 @@ class F00DClient(CheckingClient):
         self.metrics = shared_metrics(class_name) if has_fresh_sessions(class_name) else DeviceMetrics(self.device_id)
         #: Whether the user's `check(sent, received)` examines each reply.
         self.has_check: bool = getattr(user, "checks_acknowledgements", False)
+        #: By state, the members of a framed acknowledgement that has passed. An equal one needs no second check.
+        self._accepted: list[dict[str, Any] | None] = [None, None]
         super().__init__(user, endpoint)
         self.recording.compares_replies = type(self) is F00DClient  # a subclass may check less
 
@@ -117,7 +119,10 @@ class F00DClient(CheckingClient):
             except self.retried as first:
                 self._first_failure = first
                 reply = self._retrying(self._attempt_again, state)
-            failure = self._check_result(TOGGLE, reply, state, expect)
+            if (accepted := self._accepted[state]) is not None:
+                accepted["msg_id"] = reply.request_id
+            if expect is not ANY or accepted is None or accepted != reply.members:
+                failure = self._check_and_remember(reply, state, expect)
         except RequestFailure as caught:
             failure = caught
         except BaseException as error:
@@ -182,6 +187,15 @@ class F00DClient(CheckingClient):
                     self.recording.use_node(connection.endpoint.address)
         metrics.acknowledged(call.return_ns - call.call_ns)
         return reply
+
+    def _check_and_remember(self, reply: FramedAck | RawAck, state: bool, expect: Any) -> RequestFailure | None:
+        failure = self._check_result(TOGGLE, reply, state, expect)
+        has_only_our_checks = expect is ANY and not self.has_check and self.recording.compares_replies
+        if failure is None and has_only_our_checks and isinstance(reply, FramedAck):
+            # A `state` of 1 equals true, but is listed as unchecked, so it cannot stand for a boolean.
+            is_plain = isinstance(reply.members.get("state", state), bool)
+            self._accepted[state] = dict(reply.members) if is_plain else None
+        return failure
 
     def _check(self, name: str, reply: FramedAck | RawAck, expected: bool) -> RequestFailure | None:
         return self._check_result(name, reply, expected, ANY)
