@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from swarmproof.load.measuring.littles_law import LittlesLaw
+from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.recorder import recorder
 from swarmproof.report.topics.generator import generator_lines
@@ -16,6 +17,13 @@ from tests.support.processes import ServerProcess
 
 MS = 1_000_000
 S = 1_000_000_000
+
+
+@pytest.fixture(autouse=True)
+def _fresh_recorder(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The clients of earlier tests in this process have left their traces in it."""
+    monkeypatch.setattr(recorder, "has_background_calls", False)
+    monkeypatch.setattr(recorder, "evidence", Evidence())
 
 
 def delta_of(count: int, response_ms: float) -> dict[str, Any]:
