@@ -51,7 +51,7 @@ def known_options() -> frozenset[str]:
 
     gather(typer.main.get_command(app))
     found.update(f"--{option.name.replace('_', '-')}" for system in SYSTEMS.values() for option in system.options)
-    for room in ("servers", "users", "swarmproof", "swarmproof/load", "benchmarks", "locustfiles", "tests"):
+    for room in ("servers", "users", "swarmproof", "swarmproof/load", "benchmarks", "locustfiles", "scripts", "tests"):
         for source in (ROOT / room).rglob("*.py"):
             text = source.read_text(encoding="utf-8")
             found.update(re.findall(r"""["'](--[a-z][a-z0-9-]+)["' =]""", text))
