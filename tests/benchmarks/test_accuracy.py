@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from benchmarks.accuracy import Case, is_right, percentiles, true_us
+from benchmarks.accuracy import PERCENTS, Case, Outcome, is_right, percentiles, summary, true_us
 
 MS = 1000.0
 #: A server that answers in 1 ms and freezes 2 s once in 60 s.
@@ -36,3 +36,18 @@ def test_where_in_its_cycle_the_freeze_met_a_user_is_nobodys_choice() -> None:
     assert is_right(1_985_000, 2_000_000, CLOSED)
     assert not is_right(1_950_000, 2_000_000, CLOSED)
     assert not is_right(1_960_000, 2_000_000, OPEN)
+
+
+def outcome_of(truth_ms: float, ours_ms: float, stock_ms: float) -> Outcome:
+    truth, ours, stock = (dict.fromkeys(PERCENTS, value * MS) for value in (truth_ms, ours_ms, stock_ms))
+    return Outcome(truth=truth, server={}, ours=ours, service={}, stock=stock, requests=1, facts={}, little="")
+
+
+def test_the_summary_has_the_largest_error_in_either_direction_and_the_p99_of_each_freeze() -> None:
+    steady = Case("steady", "constant:20", is_open=True, seconds=20.0)
+    results = [(OPEN, outcome_of(400, 403, 1)), (CLOSED, outcome_of(9, 4, 10)), (steady, outcome_of(20, 20.5, 20))]
+    errors, freezes = (
+        [row.strip("| ").split(" | ")[1:] for row in table.splitlines()[2:]] for table in summary(results).split("\n\n")
+    )
+    assert errors == [["5.00 (399.00)"] * len(PERCENTS), ["0.50 (0.00)"] * len(PERCENTS)]
+    assert freezes == [["400", "403", "1"], ["9", "4", "10"]]
