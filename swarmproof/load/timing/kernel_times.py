@@ -13,6 +13,7 @@ from time import monotonic_ns, time_ns
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
 from swarmproof.records.tracking.receive_stamps import (
@@ -107,6 +108,7 @@ class _Clocks:
 clocks = _Clocks()
 
 
+@bookkeeping
 def kernel_times(raw: "_socket.socket", wanted: bool) -> KernelTimes | None:
     """Those of this connected socket, if they are wanted and to be had."""
     if not (wanted and HAS_TIMES):

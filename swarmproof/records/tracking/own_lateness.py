@@ -8,6 +8,7 @@ from bisect import bisect_right
 from typing import Final
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 
 #: A punctual process needs up to this long to wake up and send a request.
@@ -27,6 +28,7 @@ class OwnLateness:
         #: A reader adds to `unread_ns`, and calls `note` only from `next_read_ns` on: late replies come in batches.
         self.unread_ns = self.next_read_ns = 0
 
+    @bookkeeping
     def note(self, since_ns: int, now_ns: int) -> None:
         """Note that work which was free to go at `since_ns` has been done only now."""
         second, recorded = now_ns // NS_PER_S, recorder.evidence.lateness
@@ -45,11 +47,13 @@ class OwnLateness:
             for column in (begins_ns, ends_ns, totals_ns):
                 del column[: _MAX_PERIODS // 2]
 
+    @bookkeeping
     def note_wait(self, due_ns: int, free_ns: int, arrivals: int = 1) -> None:
         """Note arrivals that were due at `due_ns`, and for which users have become free only now, at `free_ns`."""
         if waited_ns := self._on_time_ns(due_ns, free_ns):
             recorder.evidence.lateness.waited_us[free_ns // NS_PER_S] += arrivals * waited_ns // NS_PER_US
 
+    @bookkeeping
     def note_connecting(self, class_name: str, began_ns: int, now_ns: int) -> None:
         """Note that a user of this class has waited for a connection until now."""
         if waited_ns := self._on_time_ns(began_ns, now_ns):

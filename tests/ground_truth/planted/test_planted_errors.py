@@ -27,3 +27,11 @@ def test_a_sample_of_planted_errors(tmp_path, way, count):
 def test_an_error_on_the_way_to_the_end_does_not_prevent_it(tmp_path, function):
     name = f"{function.__module__}:{function.__name__}:{function.__code__.co_firstlineno}"
     assert run_with(name, "locust", tmp_path / "run")[0] is Outcome.INTERNAL_ERROR
+
+
+@pytest.mark.extended
+def test_an_error_in_measuring_our_own_lateness_is_not_blamed_on_the_script(tmp_path):
+    functions = ("note_connecting", "have_stamps_made")
+    names = [name for name, _ in cases(tmp_path, SEED, ["locust"]) if name.split(":")[1] in functions]
+    outcomes = [run_with(name, "locust", tmp_path / str(number))[0] for number, name in enumerate(names)]
+    assert outcomes == [Outcome.INTERNAL_ERROR] * len(functions)

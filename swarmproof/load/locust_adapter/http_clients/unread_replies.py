@@ -14,6 +14,7 @@ from gevent.monkey import get_original
 
 from swarmproof.core.units import NS_PER_S, NS_PER_US
 from swarmproof.load.locust_adapter.patches import Function, add_method
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.own_lateness import MIN_LATE_NS, own_lateness
 from swarmproof.records.tracking.receive_stamps import (
@@ -68,6 +69,7 @@ class _Reads:
         self._look(sock, weight)
         return result
 
+    @bookkeeping
     def _look(self, sock: Any, weight: int) -> None:
         self.looks_left -= 1
         unread_ns, now_ns, request = _unread_ns(sock._sock), monotonic_ns(), self.in_flight.get(getcurrent())
