@@ -75,7 +75,7 @@ def test_visits_leave_nothing_behind(tmp_path: Path, stubs: Path) -> None:  # no
     assert 0 <= connections.pop("Keys") - VISITS < 30  # the store is also inspected, read and cleaned up
     assert set(connections.values()) == {VISITS}
     assert last["descriptors"] <= first["descriptors"]
-    # Plain containers also hold the figures of each second.
-    assert {kind for kind, count in grown.items() if count >= VISITS * 2 // 3} <= {"list", "tuple", "dict"}
+    # These also hold the figures of each second, so a slower run has more of them.
+    assert {kind for kind, count in grown.items() if count >= VISITS * 2 // 3} <= {"list", "tuple", "dict", "TaskEnds"}
     assert not LatencyStore.load(result.directory).evidence.blocked
     assert result.returncode == 0
