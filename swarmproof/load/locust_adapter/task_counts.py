@@ -81,7 +81,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                 if end is TaskEnd.COMPLETED:
                     count_diverted_block(life, name, served_ns)
                 elif end is TaskEnd.SENT_NOTHING and isinstance(error, InterruptTaskSet):
-                    recorder.evidence.load.classes[life.class_name].empty_interrupts[task_name(name)] += 1
+                    _count_empty_interrupt(life, task, task_name(name))
                 if isinstance(error, StopUser):
                     on_stop_user(self.user)
                 if is_step:
@@ -102,6 +102,16 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
     for owner in (DefaultTaskSet, TaskSet):
         patches.unwrap(owner, "execute_task")
         patches.wrap(owner, "execute_task", counting)
+
+
+def _count_empty_interrupt(life: UserLife, task: Any, name: str) -> None:
+    account = recorder.evidence.load.classes[life.class_name]
+    account.empty_interrupts[name] += 1
+    if type(task) is FunctionType:
+        code = task.__code__
+        calls_nothing_else = code.co_names == ("interrupt",) and code.co_nlocals == 1 and not code.co_freevars
+        if calls_nothing_else:
+            account.bare_interrupts[name] += 1
 
 
 def _begin_ns(state: GreenletState) -> int:

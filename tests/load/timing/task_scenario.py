@@ -90,6 +90,19 @@ class Nested(FastHttpUser):
     tasks = (Steps,)
 
 
+class StepsWithoutToken(SequentialTaskSet):
+    token = None
+    tasks = [  # noqa: RUF012
+        lambda self: self.client.get("/step"),
+        lambda self: self.client.get("/private") if self.token else self.interrupt(),
+    ]
+
+
+class LeavesEarly(FastHttpUser):
+    wait_time = constant(60)
+    tasks = (StepsWithoutToken,)
+
+
 class Quick(FastHttpUser):
     weight = 3
 

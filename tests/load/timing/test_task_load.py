@@ -119,6 +119,13 @@ def test_nested_task_sets_take_one_start_for_each_task(server: Server) -> None:
 
 
 @pytest.mark.extended
+def test_a_lambda_that_leaves_instead_of_sending_is_missing_load(server: Server) -> None:
+    result = server.load("LeavesEarly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
+    assert (len(server.times("/step")), server.times("/private")) == (20, [])
+    assert result.exit_code == 2, result.log
+
+
+@pytest.mark.extended
 def test_a_slow_class_keeps_its_share_and_is_late(server: Server) -> None:
     rate = ("--rate", "40 for 2s then 0", "--max-lateness", "1")
     result = server.load("Quick", "Slow", "Exempt", *rate, *LOOSE, users=5, seconds=5)
