@@ -13,6 +13,7 @@ from pathlib import Path
 
 from swarmproof.core.exit_codes import EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.running.plan.toml import dump_toml
+from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.ground_truth.healthy import scripts, server
 from tests.ground_truth.healthy.case import Case, Outcome, Result, ShippedPlan
 from tests.ground_truth.healthy.deciding import flaws_in_log
@@ -59,7 +60,9 @@ def _command(case: Case | ShippedPlan, folder: Path) -> Iterator[list[str]]:
         (folder / "plan.toml").write_text(_plan(case, folder))
         yield [*run, "plan.toml", *options]
         return
-    locust = ["locust", "--headless", "--exit-code-on-error=0", "--run-dir", RECORDS, "-f"]
+    (port,) = free_ports(1)  # both releases may run a case with workers at the same time
+    master = ["--master-bind-host=127.0.0.1", f"--master-bind-port={port}", f"--master-port={port}"]
+    locust = ["locust", "--headless", "--exit-code-on-error=0", *master, "--run-dir", RECORDS, "-f"]
     with closing(Process(_shop(case, folder, port="0", data=str(folder)))) as shop:
         host = f"{case.scheme}://127.0.0.1:{int(shop.read_line())}"
         yield [*(locust if case.way == "locust" else run), "script.py", "--host", host, *options]
