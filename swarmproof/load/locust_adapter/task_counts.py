@@ -13,7 +13,7 @@ from locust.user.task import DefaultTaskSet, TaskSet
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
-from swarmproof.load.locust_adapter.task_lists import is_task_set, task_name
+from swarmproof.load.locust_adapter.task_lists import LAMBDA, is_task_set, task_name
 from swarmproof.load.locust_adapter.task_starts import lateness_ns
 from swarmproof.load.locust_adapter.users import note_stopped_users
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_step, end_step, is_cut_off, run_task_set
@@ -55,7 +55,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
             if not is_function and is_task_set(task):
                 run_task_set(partial(original, self), self, task, life, lane)
                 return
-            name = task.__qualname__ if is_function else task_name(task)
+            name = task.__qualname__ if is_function and task.__name__ != LAMBDA else task_name(task)
             if not life.tasks:
                 life.first_task = life.first_task or name
                 on_first_task(self.user)
@@ -81,7 +81,7 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                 if end is TaskEnd.COMPLETED:
                     count_diverted_block(life, name, served_ns)
                 elif end is TaskEnd.SENT_NOTHING and isinstance(error, InterruptTaskSet):
-                    _count_empty_interrupt(life, task, task_name(name))
+                    _count_empty_interrupt(life, name)
                 if isinstance(error, StopUser):
                     on_stop_user(self.user)
                 if is_step:
@@ -104,21 +104,18 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
         patches.wrap(owner, "execute_task", counting)
 
 
-def _count_empty_interrupt(life: UserLife, task: Any, name: str) -> None:
-    account = recorder.evidence.load.classes[life.class_name]
-    account.empty_interrupts[name] += 1
-    if type(task) is FunctionType:
-        code = task.__code__
-        calls_nothing_else = code.co_names == ("interrupt",) and code.co_nlocals == 1 and not code.co_freevars
-        if calls_nothing_else:
-            account.bare_interrupts[name] += 1
+@bookkeeping
+def _count_empty_interrupt(life: UserLife, name: str) -> None:
+    recorder.evidence.load.classes[life.class_name].empty_interrupts[task_name(name)] += 1
 
 
+@bookkeeping
 def _begin_ns(state: GreenletState) -> int:
     """Return when a task was due, on a clock that stands still while its greenlet waits for rows."""
     return monotonic_ns() - lateness_ns() - state.row_wait_ns
 
 
+@bookkeeping
 def _lane_of(greenlet: Any) -> Lane:
     state = greenlet_state(greenlet)
     if state.lane is None:
@@ -150,6 +147,7 @@ def _end_by(error: BaseException, user: User, ordinary_end: Callable[[], TaskEnd
     return TaskEnd.FAILED
 
 
+@bookkeeping
 def _end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> TaskEnd:
     """Return how a task has ended, given the service's two times at its start, and note one that sent nothing.
 
@@ -172,6 +170,7 @@ def _end_of(lane: Lane, service: UserService, served_ns: int, tried_ns: int) -> 
     return TaskEnd.SENT_NOTHING
 
 
+@bookkeeping
 def _note_result(life: UserLife, result: Any) -> None:
     """Notice an `async def` task behind a decorator, which only its result gives away."""
     if isinstance(result, CoroutineType | AsyncGeneratorType):

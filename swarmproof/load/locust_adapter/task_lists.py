@@ -2,14 +2,17 @@
 
 import inspect
 from collections.abc import Collection, Iterator
-from types import CodeType
+from functools import lru_cache
+from types import CodeType, FunctionType
 from typing import Any, Final
 
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.user.users import PytestUser
 
+from swarmproof.records.measurements.load_account import MAX_TASK_NAMES
 from swarmproof.records.tracking.script_objects import attribute_of
 
+LAMBDA: Final = "<lambda>"
 _LIBRARIES: Final = ("locust.", "swarmproof.")
 #: The ways out of a task set.
 _EXITS: Final = frozenset({"interrupt", "InterruptTaskSet", "StopUser"})
@@ -19,7 +22,17 @@ def task_name(task: Any) -> str:
     """Return a name such as "Customer.buy", for a task or its qualified name."""
     task = attribute_of(task, "func", task)  # functools.partial
     name = task if isinstance(task, str) else str(attribute_of(task, "__qualname__", type(task).__qualname__))
+    if type(task) is FunctionType and task.__name__ == LAMBDA:
+        name += _place_of(task.__code__)
     return name.rpartition("<locals>.")[2]
+
+
+@lru_cache(maxsize=MAX_TASK_NAMES)
+def _place_of(code: CodeType) -> str:
+    """Return the line and column of a lambda's body, because all lambdas of a class have the same name."""
+    places = ((line, column) for line, _, column, end in code.co_positions() if line and column is not None and end)
+    line, column = min(places, default=(code.co_firstlineno, 0))
+    return f":{line}:{column + 1}"
 
 
 def is_task_set(task: Any) -> bool:

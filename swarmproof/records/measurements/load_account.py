@@ -137,8 +137,6 @@ class ClassAccount:
     task_ends: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(TaskEnd)))
     #: By task name, the runs that sent nothing and ended with `interrupt()`. Releases up to 0.6.0 counted none.
     empty_interrupts: Counter[str] = field(default_factory=Counter)
-    #: Of those, the runs of functions that consist of that call. The lambdas of a class all have one name.
-    bare_interrupts: Counter[str] = field(default_factory=Counter)
     #: The users that sent a request, tried to connect or got a push.
     active_users: int = 0
     idle: Counter[IdleUser] = field(default_factory=Counter)
@@ -165,10 +163,9 @@ class ClassAccount:
         return sum((use.waiting for use in self.queues.values()), Counter[int]())
 
     def only_interrupts(self, task: str) -> bool:
-        """Whether the runs of this name that sent nothing were of a task that only leaves its task set."""
+        """Whether each run of this task did nothing but leave its task set."""
         ends = TaskEnds(*self.task_ends.get(task, ()))
-        interrupts = self.bare_interrupts if ends.completed or ends.failed else self.empty_interrupts
-        return interrupts[task] >= max(ends.sent_nothing, 1)
+        return not (ends.completed or ends.failed) and self.empty_interrupts[task] >= max(ends.sent_nothing, 1)
 
     def count_for_node(self, address: str, outcome: int, at_ns: int, count: int = 1) -> None:
         self.nodes[address][outcome] += count
@@ -222,7 +219,6 @@ class ClassAccount:
             "unserved": dict(self.unserved),
             "task_ends": dict(self.task_ends),
             "empty_interrupts": dict(self.empty_interrupts),
-            "bare_interrupts": dict(self.bare_interrupts),
             "active_users": self.active_users,
             "idle": [[*end, until_s, count] for (end, until_s), count in self.idle.items()],
             "longest_idle_s": self.longest_idle_s,
@@ -280,8 +276,6 @@ class ClassAccount:
         self.connections.add(plain.get("connections", {}), shift_s)
         for name, count in plain.get("empty_interrupts", {}).items():
             self.empty_interrupts[str(name)] += int(count)
-        for name, count in plain.get("bare_interrupts", {}).items():
-            self.bare_interrupts[str(name)] += int(count)
         self.active_users += int(plain.get("active_users", 0))
         for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):
             end = UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))

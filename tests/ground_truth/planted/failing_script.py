@@ -48,6 +48,19 @@ class Visitor(swarmproof.FastHttpUser):
         gevent.spawn(check_in_greenlet).join()
 
 
+class Leaving(locust.TaskSet):
+    tasks = (lambda self: self.client.get("/stock"), lambda self: self.interrupt())
+
+    def on_start(self):
+        for step in self.tasks:
+            self.schedule_task(step)
+
+
+class Leaver(locust.HttpUser):
+    host = f"http://{ADDRESS}"
+    load, tasks = Load(users=1, iterations=2), (Leaving,)
+
+
 class HttpCodec:
     """Lets one of our socket clients use the same server."""
 

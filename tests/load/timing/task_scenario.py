@@ -1,5 +1,6 @@
 """User classes of every kind for a rate of tasks. Tests choose them by name; TASK_QUERY instructs the server."""
 
+import itertools
 import os
 import urllib.request
 
@@ -90,11 +91,20 @@ class Nested(FastHttpUser):
     tasks = (Steps,)
 
 
+class Leaving(SequentialTaskSet):
+    tasks = [lambda self: self.client.get("/step"), lambda self: print(self.parent) or self.interrupt()]  # noqa: RUF012
+
+
+class LeavesLoudly(FastHttpUser):
+    wait_time = constant(60)
+    tasks = (Leaving,)
+
+
 class StepsWithoutToken(SequentialTaskSet):
-    token = None
+    tokens = itertools.chain(["first"], itertools.repeat(None))
     tasks = [  # noqa: RUF012
         lambda self: self.client.get("/step"),
-        lambda self: self.client.get("/private") if self.token else self.interrupt(),
+        lambda self: self.client.get("/private") if next(self.tokens) else self.interrupt(),
     ]
 
 

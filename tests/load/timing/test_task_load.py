@@ -12,7 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.judge.checks.performance.undelivered import empty_arrivals
+from swarmproof.judge.kinds import EMPTY_ARRIVALS
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
+from swarmproof.records.run.run_info import read_run_info
 from tests.load.timing.test_open_load import load_of
 from tests.load.timing.test_rate_shape import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
@@ -121,8 +124,18 @@ def test_nested_task_sets_take_one_start_for_each_task(server: Server) -> None:
 @pytest.mark.extended
 def test_a_lambda_that_leaves_instead_of_sending_is_missing_load(server: Server) -> None:
     result = server.load("LeavesEarly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
-    assert (len(server.times("/step")), server.times("/private")) == (20, [])
+    assert [len(server.times(path)) for path in ("/step", "/private")] == [20, 1]
     assert result.exit_code == 2, result.log
+    assert [found[:3] for found in empty_arrivals(LatencyStore.load(result.run), read_run_info(result.run))] == [
+        ("LeavesEarly", 19, 40)
+    ]
+    assert EMPTY_ARRIVALS in {one["kind"] for one in result.run.read_json("verdict.json")["observations"]}
+
+
+@pytest.mark.extended
+def test_a_lambda_that_always_leaves_is_no_missing_load(server: Server) -> None:
+    result = server.load("LeavesLoudly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
+    assert (result.exit_code, len(server.times("/step"))) == (0, 20), result.log
 
 
 @pytest.mark.extended

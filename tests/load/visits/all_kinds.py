@@ -4,6 +4,7 @@ import gc
 import json
 import os
 import sys
+import time
 from collections import Counter
 from pathlib import Path
 from threading import Barrier
@@ -25,9 +26,8 @@ def measure():
     gc.collect()
     objects = Counter(type(one).__name__ for one in gc.get_objects())
     with Path("sizes.jsonl").open("a") as file:
-        print(
-            json.dumps({"descriptors": descriptors, "blocks": sys.getallocatedblocks(), "objects": objects}), file=file
-        )
+        sizes = {"descriptors": descriptors, "blocks": sys.getallocatedblocks(), "objects": objects}
+        print(json.dumps(sizes | {"at_s": time.monotonic()}), file=file)
 
 
 everyone = Barrier(len(HOSTS), measure)

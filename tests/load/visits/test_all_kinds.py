@@ -75,7 +75,8 @@ def test_visits_leave_nothing_behind(tmp_path: Path, stubs: Path) -> None:  # no
     assert 0 <= connections.pop("Keys") - VISITS < 30  # the store is also inspected, read and cleaned up
     assert set(connections.values()) == {VISITS}
     assert last["descriptors"] <= first["descriptors"]
-    # These also hold the figures of each second, so a slower run has more of them.
-    assert {kind for kind, count in grown.items() if count >= VISITS * 2 // 3} <= {"list", "tuple", "dict", "TaskEnds"}
+    # Each class has a row for its task and one for its visits in each second.
+    assert grown.pop("TaskEnds", 0) <= 2 * len(relays) * (last["at_s"] - first["at_s"])
+    assert {kind for kind, count in grown.items() if count >= VISITS * 2 // 3} <= {"list", "tuple", "dict"}
     assert not LatencyStore.load(result.directory).evidence.blocked
     assert result.returncode == 0

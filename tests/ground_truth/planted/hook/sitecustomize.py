@@ -12,6 +12,7 @@ from importlib.machinery import PathFinder, SourceFileLoader
 
 PACKAGES = (
     "swarmproof.load.observing.",
+    "swarmproof.load.locust_adapter.task_counts",
     "swarmproof.load.measuring.",
     "swarmproof.load.extension.output.",
     "swarmproof.load.recording.",
@@ -20,6 +21,8 @@ PACKAGES = (
 )
 #: These record nothing. They evaluate the script's values, so their exceptions are the script's, and fail its request.
 FOR_THE_SCRIPT = {f"swarmproof.load.recording.{name}" for name in ("check_answers", "expectations", "failures")}
+#: This one calls the script's task, so no guard may enclose it.
+AROUND_THE_SCRIPT = "execute_task"
 PLANTED = os.environ.get("PLANTED", "")
 called = set()
 
@@ -44,7 +47,8 @@ class Loader(SourceFileLoader):
     def get_code(self, fullname):
         tree = ast.parse(self.get_source(fullname))
         for node in ast.walk(tree):
-            if isinstance(node, ast.FunctionDef) and PLANTED in ("", name := f"{fullname}:{node.name}:{node.lineno}"):
+            is_ours = isinstance(node, ast.FunctionDef) and node.name != AROUND_THE_SCRIPT
+            if is_ours and PLANTED in ("", name := f"{fullname}:{node.name}:{node.lineno}"):
                 statement = ast.parse(f"if planted_enter({name!r}): raise AttributeError('planted')").body[0]
                 first_block(node).insert(0, ast.increment_lineno(statement, node.lineno - 1))
         return compile(tree, self.path, "exec")
