@@ -1,6 +1,7 @@
 """CPU time of every client row, as a multiple of that in another checkout. Linux only.
 
     python -m benchmarks.against ../released        that checkout needs its `make setup`
+    python -m benchmarks.against . --logs           the cost of the search for secrets
 
 Both versions run their benchmark at the same time on the same core, so a change of the machine's speed affects both.
 Give this checkout to see the remaining noise. Exit code 1 if a row is more than 3% slower.
@@ -59,10 +60,11 @@ def rows(seconds: int) -> dict[str, list[str]]:
     return commands
 
 
-def cpu_us(arguments: list[str], checkout: Path) -> float:
-    """Measure one row with the code of a checkout."""
+def cpu_us(arguments: list[str], checkout: Path, variables: dict[str, str]) -> float:
+    """Measure one row with the code of a checkout, and with further environment variables."""
     command = [str(checkout / ".venv/bin/python"), *arguments]
-    environment = {**os.environ, "OPENSSL_CONF": tools.OPENSSL_CONF}  # older benchmarks default to the system's
+    # Older benchmarks default to the system's settings of OpenSSL.
+    environment = {**os.environ, **variables, "OPENSSL_CONF": tools.OPENSSL_CONF}
     done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)
     if done.returncode or not (cost := _COST.search(done.stdout + done.stderr)):
         sys.exit(f"the benchmark failed in {checkout}:\n{done.stderr[-2000:]}")
@@ -75,7 +77,7 @@ def main() -> None:
     parser.add_argument("--only", type=re.compile, default="", help="a regular expression for the names of rows")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=4)
-    parser.add_argument("--logs", action="store_true", help="search requests for secrets, as when logs are quoted")
+    parser.add_argument("--logs", action="store_true", help="only this checkout searches its requests for secrets")
     options = parser.parse_args()
     chosen = {name: arguments for name, arguments in rows(options.seconds).items() if options.only.search(name)}
     if options.logs:  # the other rows are built-in scenarios, or send no requests
@@ -87,12 +89,11 @@ def main() -> None:
     print("| row | ratio of CPU | range |\n|---|---|---|")
     worst = 0.0
     with ThreadPoolExecutor(2) as pool, tempfile.TemporaryDirectory() as digests:
-        if options.logs:
-            os.environ[FOLDER_VARIABLE] = digests
+        variables = {}, {FOLDER_VARIABLE: digests} if options.logs else {}
         for name, arguments in chosen.items():
             ratios = []
             for _ in range(options.rounds):
-                theirs, ours = pool.map(partial(cpu_us, arguments), (options.checkout.resolve(), ROOT))
+                theirs, ours = pool.map(partial(cpu_us, arguments), (options.checkout.resolve(), ROOT), variables)
                 ratios.append(ours / theirs)
             worst = max(worst, median(ratios))
             print(f"| {name} | {median(ratios):.2f} | {min(ratios):.2f} to {max(ratios):.2f} |", flush=True)
