@@ -19,6 +19,7 @@ from locust.runners import WorkerRunner
 from swarmproof.core.exit_codes import EXIT_UNKNOWN
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.listeners import after_listeners, listener_frame
+from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit
 from swarmproof.load.observing.script_endings import note_quit
 from swarmproof.load.observing.script_exceptions import is_ours
@@ -114,11 +115,13 @@ class ScriptExit:
             self._is_quitting = True
             gevent.spawn(end)
 
+    @guarded
     def _after_test_stop(self, **_: Any) -> None:
         self._is_stopping = self._is_quitting
         if self.code is not None:
             self._quit()
 
+    @guarded
     def _after_quit(self, exit_code: Any, **_: Any) -> None:
         """Locust has chosen `exit_code` before the listeners of `quit`."""
         self._final_code = exit_status(exit_code) or self.code or 0

@@ -32,10 +32,14 @@ def test_an_error_on_the_way_to_the_end_does_not_prevent_it(tmp_path, function):
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "functions",
-    [("note_connecting", "have_stamps_made"), ("_count_empty_interrupt", "_note_result", "_lane_of")],
-    ids=["own lateness", "tasks"],
+    [
+        ("note_connecting", "have_stamps_made"),
+        ("_count_empty_interrupt", "_note_result", "_lane_of"),
+        ("_after_test_stop", "_after_quit", "exit_status"),
+    ],
+    ids=["own lateness", "tasks", "exit"],
 )
-def test_an_error_in_our_records_is_not_blamed_on_the_script(tmp_path, functions):
+def test_an_error_of_ours_is_reported_as_internal(tmp_path, functions):
     names = [name for name, _ in cases(tmp_path, SEED, ["locust"]) if name.split(":")[1] in functions]
     outcomes = [run_with(name, "locust", tmp_path / str(number))[0] for number, name in enumerate(names)]
     assert outcomes == [Outcome.INTERNAL_ERROR] * len(functions)
