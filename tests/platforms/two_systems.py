@@ -27,6 +27,8 @@ def test_a_worker_joins_the_other_system_and_checks_its_run(
     run = project.start(*RUN, "--expect-workers", "1", "--master-bind-port", str(port), python=master)
     joined = project.start("worker", f"127.0.0.1:{port}", python=worker, cwd=tmp_path)  # it lacks the files
     assert (joined.wait(), run.wait()) == (0, is_lossy)
+    sent = (project.runs[0] / "worker-files.txt").read_text("utf-8").splitlines()
+    assert {line.split()[1] for line in sent} == {"locustfile.py", "data/greeting.txt"}
     project.assert_counts_equal_the_log()
     ledger = project.ledger()
     for name in ("verdict.json", "report.html"):

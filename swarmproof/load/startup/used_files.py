@@ -25,7 +25,8 @@ FEED_FILES: Final[set[str]] = set()
 def _installed_folders() -> tuple[Path, ...]:
     package = Path(__file__).parents[2]
     libraries = (sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib"))
-    folders = (*map(Path, (*libraries, *site_folders(), site.getusersitepackages())), package)
+    compiled = Path(sys.base_exec_prefix, "DLLs")  # Windows has these modules beside the standard library
+    folders = (*map(Path, (*libraries, *site_folders(), site.getusersitepackages())), compiled, package)
     # In a checkout, some parts of the package are links.
     return tuple({one.resolve() for one in (*folders, *filter(Path.is_symlink, package.iterdir()))})
 
