@@ -89,7 +89,7 @@ def main() -> None:
     print("| row | ratio of CPU | range |\n|---|---|---|")
     worst = 0.0
     with ThreadPoolExecutor(2) as pool, tempfile.TemporaryDirectory() as digests:
-        variables = {}, {FOLDER_VARIABLE: digests} if options.logs else {}
+        variables: list[dict[str, str]] = [{}, {FOLDER_VARIABLE: digests} if options.logs else {}]
         for name, arguments in chosen.items():
             ratios = []
             for _ in range(options.rounds):
