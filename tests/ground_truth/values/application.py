@@ -28,11 +28,13 @@ class Application:
         self._sql("CREATE TABLE damage (name, kind)")
         self._calls, self._cache = Counter(), {}
 
-    def handle(self, method, behaviour, table, id=None, body=None):
+    def handle(self, method, behaviour, table, id=None, *, body, client):
         if id == "beacon":
             return 200, {}
         # The reader's requests come at any time, so they are counted apart from the users' reads of single entries.
         route = method, behaviour, table, id is None
+        if behaviour == "drops":  # each user loses a middle write, since a list that lacks one end may be a page
+            route += (client,)
         self._calls[route] += 1
         is_third = self._calls[route] % 3 == 0
         rows = {one[0]: dict(zip(("id", "ref", "state", "file"), one, strict=True)) for one in self._rows(table)}
@@ -98,7 +100,7 @@ class Handler(BaseHTTPRequestHandler):
             return
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
         with application.lock:
-            status, answer = application.handle(self.command, *parts, body=rename.members(body))
+            status, answer = application.handle(self.command, *parts, body=rename.members(body), client=self)
         content = json.dumps(rename.members(answer)).encode()
         head = f"HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nContent-Length: {len(content)}\r\n\r\n"
         self.wfile.write(head.encode() + content)

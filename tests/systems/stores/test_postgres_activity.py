@@ -20,6 +20,7 @@ pytestmark = pytest.mark.further
 
 Connect = Callable[..., psycopg.Connection[Any]]
 MAX_CONNECTIONS = 14
+LONG_ROWS = "unnest(array_fill(repeat('x', 100000), array[300]))"
 TABLES = (
     "create table items (id int primary key, stock int); insert into items values (1, 5);"
     "create table orders (id serial primary key, code text unique)"
@@ -79,8 +80,9 @@ def test_only_the_clients_connections_are_counted(target: PostgresTarget, connec
         ("select count(*) from (select generate_series(1, 1e10)) as numbers", RUNNING),
         ("select pg_sleep(20)", "Timeout:PgSleep"),
         ("select pg_advisory_lock(1)", LOCK),
-        ("do $$ begin for n in 1..1e6 loop insert into orders default values; commit; end loop; end $$", WAL),
-        ("set work_mem = 64; select count(*) from generate_series(1, 2e7)", DISK),
+        # These two wait only for moments, so they repeat until a sample has caught one.
+        ("do $$ begin loop insert into orders default values; commit; end loop; end $$", WAL),
+        (f"set work_mem = 64; do $$ begin loop perform count(*) from {LONG_ROWS}; end loop; end $$", DISK),
     ],
 )
 def test_active_connections_have_what_they_wait_for(
