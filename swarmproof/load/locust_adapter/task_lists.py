@@ -9,6 +9,7 @@ from typing import Any, Final
 from locust import MarkovTaskSet, SequentialTaskSet, TaskSet, User
 from locust.user.users import PytestUser
 
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.measurements.load_account import MAX_TASK_NAMES
 from swarmproof.records.tracking.script_objects import attribute_of
 
@@ -18,6 +19,7 @@ _LIBRARIES: Final = ("locust.", "swarmproof.")
 _EXITS: Final = frozenset({"interrupt", "InterruptTaskSet", "StopUser"})
 
 
+@bookkeeping
 def task_name(task: Any) -> str:
     """Return a name such as "Customer.buy", for a task or its qualified name."""
     task = attribute_of(task, "func", task)  # functools.partial

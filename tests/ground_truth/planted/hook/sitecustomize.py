@@ -13,6 +13,7 @@ from importlib.machinery import PathFinder, SourceFileLoader
 PACKAGES = (
     "swarmproof.load.observing.",
     "swarmproof.load.locust_adapter.task_counts",
+    "swarmproof.load.locust_adapter.task_lists",
     "swarmproof.load.measuring.",
     "swarmproof.load.extension.output.",
     "swarmproof.load.recording.",
@@ -23,6 +24,8 @@ PACKAGES = (
 FOR_THE_SCRIPT = {f"swarmproof.load.recording.{name}" for name in ("check_answers", "expectations", "failures")}
 #: This one calls the script's task, so no guard may enclose it.
 AROUND_THE_SCRIPT = "execute_task"
+#: These record nothing either. The script's early import calls them, and may fail: Locust then repeats that check.
+FOR_LIMIT_NAMES = ("limitable_tasks", "whole_tasks")
 PLANTED = os.environ.get("PLANTED", "")
 called = set()
 
@@ -47,7 +50,8 @@ class Loader(SourceFileLoader):
     def get_code(self, fullname):
         tree = ast.parse(self.get_source(fullname))
         for node in ast.walk(tree):
-            is_ours = isinstance(node, ast.FunctionDef) and node.name != AROUND_THE_SCRIPT
+            left_out = FOR_LIMIT_NAMES if fullname.endswith(".task_lists") else (AROUND_THE_SCRIPT,)
+            is_ours = isinstance(node, ast.FunctionDef) and node.name not in left_out
             if is_ours and PLANTED in ("", name := f"{fullname}:{node.name}:{node.lineno}"):
                 statement = ast.parse(f"if planted_enter({name!r}): raise AttributeError('planted')").body[0]
                 first_block(node).insert(0, ast.increment_lineno(statement, node.lineno - 1))
