@@ -113,6 +113,15 @@ class LeavesEarly(FastHttpUser):
     tasks = (StepsWithoutToken,)
 
 
+class StepsThatNeverHaveAToken(StepsWithoutToken):
+    tokens = itertools.repeat(None)
+
+
+class NeverLoggedIn(FastHttpUser):
+    wait_time = constant(60)
+    tasks = (StepsThatNeverHaveAToken,)
+
+
 class Quick(FastHttpUser):
     weight = 3
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.judge.checks.performance.undelivered import empty_arrivals
 from swarmproof.judge.kinds import EMPTY_ARRIVALS
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
@@ -136,6 +137,16 @@ def test_a_lambda_that_leaves_instead_of_sending_is_missing_load(server: Server)
 def test_a_lambda_that_always_leaves_is_no_missing_load(server: Server) -> None:
     result = server.load("LeavesLoudly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
     assert (result.exit_code, len(server.times("/step"))) == (0, 20), result.log
+
+
+@pytest.mark.extended
+def test_a_lambda_that_never_sends_is_named_and_meets_no_limit_on_its_request(server: Server) -> None:
+    limit = ("--threshold", "count{/private} > 0")
+    result = server.load("NeverLoggedIn", "--rate", "40 for 1s then 0", *LOOSE, *limit, users=1)
+    assert [len(server.times(path)) for path in ("/step", "/private")] == [20, 0]
+    assert result.exit_code == EXIT_THRESHOLD, result.log
+    (silent,) = LatencyStore.load(result.run).evidence.load.classes["NeverLoggedIn"].empty_interrupts
+    assert any(silent in line for line in result.run.read_json("verdict.json")["not_checked"])
 
 
 @pytest.mark.extended
