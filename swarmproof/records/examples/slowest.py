@@ -41,7 +41,8 @@ class SlowestSelection:
     def add(self, record: _Record) -> None:
         """Consider an example whose `at_ns` is on the master's clock."""
         kept = self._of_names.get(record["operation"], [])
-        self._of_names[record["operation"]] = sorted([*kept, record], key=_took_ns, reverse=True)[:SLOWEST_PER_NAME]
+        if len(kept) < SLOWEST_PER_NAME or _took_ns(record) > _took_ns(kept[-1]):
+            self._of_names[record["operation"]] = sorted([*kept, record], key=_took_ns, reverse=True)[:SLOWEST_PER_NAME]
         if len(self._of_names) > _MAX_NAMES:
             del self._of_names[min(self._of_names, key=lambda name: _took_ns(self._of_names[name][0]))]
         self._put_in_slot(record)

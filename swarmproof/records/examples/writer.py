@@ -38,9 +38,10 @@ class ExampleWriter:
     def add(self, records: list[dict[str, Any]], clock: Reading) -> None:
         """`records` are results of `Example.to_json`, and `clock` is that of their process."""
         self._read_faults()
+        own_clock = read_clock()
         for record in records:
             with contextlib.suppress(*_ERRORS):
-                at_ns = int(record["at_ns"]) + shift_ns(clock, read_clock())
+                at_ns = int(record["at_ns"]) + shift_ns(clock, own_clock)
                 if record.get("is_slow"):
                     self._slowest.add(record | {"at_ns": at_ns})
                 else:
