@@ -17,6 +17,7 @@ from swarmproof.judge.checks.performance.undelivered import empty_arrivals
 from swarmproof.judge.kinds import EMPTY_ARRIVALS
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.run.run_info import read_run_info
+from tests.ground_truth.expected import check_named
 from tests.load.timing.test_open_load import load_of
 from tests.load.timing.test_rate_shape import answers, finished
 from tests.locustfiles.runs import LocustRun, free_port, run_locust
@@ -141,12 +142,14 @@ def test_a_lambda_that_always_leaves_is_no_missing_load(server: Server) -> None:
 
 @pytest.mark.extended
 def test_a_lambda_that_never_sends_is_named_and_meets_no_limit_on_its_request(server: Server) -> None:
-    limit = ("--threshold", "count{/private} > 0")
-    result = server.load("NeverLoggedIn", "--rate", "40 for 1s then 0", *LOOSE, *limit, users=1)
+    limits = ("--threshold", "count{/step} > 0", "--threshold", "count{/private} > 0")
+    result = server.load("NeverLoggedIn", "--rate", "40 for 1s then 0", *limits, users=1)
     assert [len(server.times(path)) for path in ("/step", "/private")] == [20, 0]
     assert result.exit_code == EXIT_THRESHOLD, result.log
+    verdict = result.run.read_json("verdict.json")
+    assert [row["holds"] for row in check_named(verdict, "thresholds")["evidence"]["results"]] == [True, False]
     (silent,) = LatencyStore.load(result.run).evidence.load.classes["NeverLoggedIn"].empty_interrupts
-    assert any(silent in line for line in result.run.read_json("verdict.json")["not_checked"])
+    assert any(silent in line for line in verdict["not_checked"])
 
 
 @pytest.mark.extended
