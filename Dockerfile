@@ -8,7 +8,7 @@ WORKDIR /app
 COPY requirements-image.lock ./
 RUN pip install --no-deps --only-binary :all: --require-hashes -r requirements-image.lock
 
-COPY pyproject.toml setup.py MANIFEST.in swarmproof-old-names.pth README.md LICENSE ./
+COPY pyproject.toml setup.py README.md LICENSE ./
 COPY servers servers
 COPY users users
 COPY locustfiles locustfiles

@@ -12,7 +12,7 @@ print(*functools.reduce(dict.get, sys.argv[1:], tomllib.load(sys.stdin.buffer)),
 
 lock() { # FILE ARGUMENT...; further requirements are on the standard input
     "$uv" pip compile --quiet --generate-hashes --no-annotate --no-header --no-emit-index-url --universal \
-        --python-version 3.11 --output-file "$@" - >/dev/null
+        --python-version "$(<.python-version)" --output-file "$@" - >/dev/null
 }
 
 subset() { # as `lock`, with the versions and hashes of requirements.lock

@@ -65,7 +65,6 @@ LONGEST_FIRST = (
     "targets/",
     "servers/",
     "project/",
-    "compat/",
 )
 
 

@@ -21,10 +21,8 @@ COMES_WITH |= {"brotli": "geventhttpclient", "pydantic-core": "pydantic"}
 #: Names of modules that differ from those of their distributions.
 DISTRIBUTIONS = {"hdrh": "hdrhistogram", "google_crc32c": "google-crc32c", "prometheus_client": "prometheus-client"}
 DISTRIBUTIONS |= {"flask_login": "flask-login", "zmq": "pyzmq", "pydantic_core": "pydantic-core"}
-DISTRIBUTIONS |= {"backports": "backports.zstd", "websocket": "websocket-client", "nats": "nats-py"}
+DISTRIBUTIONS |= {"websocket": "websocket-client", "nats": "nats-py"}
 DISTRIBUTIONS |= {"grpc": "grpcio", "yaml": "pyyaml"}
-#: Of Pythons newer than the oldest that will do.
-NEWER: frozenset[str] = frozenset({"compression"})
 
 
 def names(requirements: list[str]) -> set[str]:
@@ -72,7 +70,7 @@ def test_every_library_that_the_packages_import_is_a_dependency() -> None:
                 modules = [node.module] if isinstance(node, ast.ImportFrom) and not node.level else []
                 modules += [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
                 foreign |= {(module or "").split(".")[0] for module in modules}
-    foreign -= {*packages, *sys.stdlib_module_names, *NEWER}
+    foreign -= {*packages, *sys.stdlib_module_names}
     asked_for = {DISTRIBUTIONS.get(name, name) for name in foreign}
     assert sorted(asked_for - known - COMES_WITH.keys()) == []
     for part in sorted(asked_for & COMES_WITH.keys()):

@@ -3,7 +3,6 @@
 import ast
 from collections import Counter
 
-from swarmproof.compat.import_hook import PUBLIC_PATHS
 from tests.support.processes import ROOT
 
 #: Without `__init__.py`. A longer list no longer fits on one screen; split it into folders named by concept.
@@ -37,6 +36,6 @@ def test_every_package_has_a_docstring() -> None:
 
 def test_the_tests_mirror_the_packages() -> None:
     packages = {file.parent.name for file in ROOT.glob("swarmproof/*/__init__.py")} | set(SOURCE[1:])
-    packages -= {path.removeprefix("swarmproof.") for path in PUBLIC_PATHS}  # they only forward
+    packages -= {"fleet", "stores"}  # they only forward
     assert {file.parent.name for file in ROOT.glob("tests/*/*.py")} - ACROSS_PACKAGES == packages
     assert {file.name for file in ROOT.glob("tests/*.py")} == {"__init__.py", "conftest.py"}

@@ -1,1 +1,0 @@
-"""Names and signatures of earlier releases."""
