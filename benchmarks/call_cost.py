@@ -38,7 +38,7 @@ _TIMEOUT_S: Final = 60
 _SAMPLER: Final = Path(__file__).resolve().with_name("http_traffic") / "sampler.py"
 
 
-def wait_for(condition: Callable[[], bool], process: "subprocess.Popen[bytes]", timeout_s: float = _TIMEOUT_S) -> None:
+def wait_for(condition: Callable[[], bool], process: subprocess.Popen[bytes], timeout_s: float = _TIMEOUT_S) -> None:
     """Wait while the process runs. Raises InvalidRun."""
     deadline = time.monotonic() + timeout_s
     while process.poll() is None and time.monotonic() < deadline:
@@ -56,9 +56,7 @@ def copy_peers(peers: Path, folder: Path) -> None:
 
 
 @contextmanager
-def load(
-    tool: str, folder: Path, port: int, users: int, *, profile: bool = False
-) -> Iterator["subprocess.Popen[bytes]"]:
+def load(tool: str, folder: Path, port: int, users: int, *, profile: bool = False) -> Iterator[subprocess.Popen[bytes]]:
     """Run a tool on the first core. An InvalidRun in the block gets the end of the tool's log."""
     if tool == "k6":
         command = ["k6", "run", "--no-usage-report", "--quiet", "--address=", "k6.js"]
@@ -92,7 +90,7 @@ def load(
             raise InvalidRun(f"{tool}: {problem}\n{log.read_text(errors='replace')[-3_000:]}") from None
 
 
-def stop(tool: str, process: "subprocess.Popen[bytes]", folder: Path, *, may_saturate: bool = False) -> int:
+def stop(tool: str, process: subprocess.Popen[bytes], folder: Path, *, may_saturate: bool = False) -> int:
     """End a tool and return the requests that it has counted. Raises InvalidRun if one has failed."""
     process.terminate()
     process.wait(_TIMEOUT_S)
@@ -154,7 +152,7 @@ class Benchmark:
                     print(f"{tool}: {cost.cpu_us:.1f} µs, {cost.per_second:,.0f}/s", file=sys.stderr)
         return rounds
 
-    def _window(self, port: int, process: "subprocess.Popen[bytes]", seconds: float, *, profile: bool) -> Cost:
+    def _window(self, port: int, process: subprocess.Popen[bytes], seconds: float, *, profile: bool) -> Cost:
         clock = ~process.pid << 3 | 2  # Linux's clock_getcpuclockid
         if profile:
             process.send_signal(signal.SIGUSR1)

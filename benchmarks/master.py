@@ -121,7 +121,7 @@ def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
         stack.callback(target.shutdown)
         replay = stack.enter_context(contextlib.closing(Replay(port, copies)))
 
-        def start(name: str, arguments: str) -> "subprocess.Popen[bytes]":
+        def start(name: str, arguments: str) -> subprocess.Popen[bytes]:
             command = ["sh", "-c", f'ulimit -n {open_files}; exec "$@"', "sh", sys.executable, "-m", *arguments.split()]
             with (folder / f"{name}.log").open("ab") as log:
                 child = stack.enter_context(subprocess.Popen(command, cwd=folder, stdout=log, stderr=log))
@@ -174,7 +174,7 @@ def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
         )
 
 
-def _end(child: "subprocess.Popen[bytes]") -> None:
+def _end(child: subprocess.Popen[bytes]) -> None:
     """A master that cannot keep up with its messages does not get to its signals."""
     child.terminate()
     with contextlib.suppress(subprocess.TimeoutExpired):

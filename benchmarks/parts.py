@@ -36,7 +36,7 @@ class Server:
     def cpu_s(self) -> float:
         return float(sum(self.process.cpu_times()[:2]))
 
-    def __enter__(self) -> "Server":
+    def __enter__(self) -> Server:
         return self
 
     def __exit__(self, *_: object) -> None:

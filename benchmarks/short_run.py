@@ -88,7 +88,7 @@ class Row(NamedTuple):
     arguments: list[str]
     is_cpu_time: bool = False
     #: The row of plain Locust to compare it with, and the highest acceptable ratio.
-    peer: "Row | None" = None
+    peer: Row | None = None
     budget: float | None = None
     budget_s: float | None = None
 

@@ -120,7 +120,7 @@ def _free_port() -> int:
     return port
 
 
-def _wait_for_all(folder: Path, count: int, fleet: "subprocess.Popen[bytes]") -> dict[str, int]:
+def _wait_for_all(folder: Path, count: int, fleet: subprocess.Popen[bytes]) -> dict[str, int]:
     """Name -> pid of all processes that write down how many greenlets they have."""
     deadline = time.monotonic() + STARTED_WITHIN_S
     while time.monotonic() < deadline and fleet.poll() is None:
@@ -131,7 +131,7 @@ def _wait_for_all(folder: Path, count: int, fleet: "subprocess.Popen[bytes]") ->
     raise SystemExit(f"the fleet did not start:\n{(folder / 'fleet.log').read_text(errors='replace')[-2000:]}")
 
 
-def _watch(folder: Path, names: dict[str, int], duration_s: float, fleet: "subprocess.Popen[bytes]") -> list[Sample]:
+def _watch(folder: Path, names: dict[str, int], duration_s: float, fleet: subprocess.Popen[bytes]) -> list[Sample]:
     samples: list[Sample] = []
     processes = {name: psutil.Process(pid) for name, pid in names.items()}
     began = time.monotonic()

@@ -164,6 +164,6 @@ def last_line(path: Path) -> dict[str, Any]:
     """The newest whole line of a file of JSON lines; {} when there is none."""
     try:
         parsed: dict[str, Any] = json.loads(path.read_text().rstrip().rsplit("\n", 1)[-1])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     return parsed

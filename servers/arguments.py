@@ -5,7 +5,6 @@ Each limit is an option whose default is a named constant, so that a test can ma
 
 import argparse
 from collections.abc import Callable
-from typing import TypeVar
 
 from swarmproof.servers.log_lines import LEVELS
 
@@ -16,8 +15,6 @@ WRITE_TIMEOUT_S = 5.0  # a reply must have left within this time
 MAX_HELD_BYTES = 64 * 1024 * 1024
 MAX_TIMEOUT_S = 7 * 24 * 3600.0
 MAX_PORT = 65535
-
-N = TypeVar("N", int, float)
 
 
 def server_parser(name: str, summary: str, example: str, default_port: int) -> argparse.ArgumentParser:
@@ -104,7 +101,7 @@ def size_bytes(text: str) -> int:
     return _number(text, int, 1, 2**31 - 1, "expected a size in bytes, such as 1048576")
 
 
-def _number(text: str, convert: Callable[[str], N], least: float, most: float, wanted: str) -> N:
+def _number[N: (int, float)](text: str, convert: Callable[[str], N], least: float, most: float, wanted: str) -> N:
     try:
         value = convert(text)
     except ValueError:

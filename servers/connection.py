@@ -78,7 +78,7 @@ class Connection:
         "state",
     )
 
-    def __init__(self, group: "ConnectionGroup", sock: socket.socket, address: Any) -> None:
+    def __init__(self, group: ConnectionGroup, sock: socket.socket, address: Any) -> None:
         self.group = group
         self.sock = sock
         self.address = address

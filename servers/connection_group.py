@@ -50,7 +50,7 @@ class ConnectionGroup:
     def __init__(
         self,
         limits: Limits,
-        connect: "Callable[[ConnectionGroup, socket.socket, Any], object]",
+        connect: Callable[[ConnectionGroup, socket.socket, Any], object],
         refusal: bytes = b"",
         refuse_requests: bool = False,
     ) -> None:

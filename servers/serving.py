@@ -222,7 +222,7 @@ def raise_descriptor_limit() -> None:
     if soft != hard:
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             log.warning("descriptor_limit", soft=soft, hard=hard, reason="the system refused to raise it")
 
 

@@ -105,7 +105,7 @@ class TlsSocket:
     def shutdown(self, how: int) -> None:
         try:
             self._tls.unwrap()
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             pass  # it has sent our goodbye, which is all that was wanted
         self._flush()
         self._sock.shutdown(how)

@@ -60,7 +60,7 @@ def failing(method: Callable[[object], object], control: Path) -> Callable[[obje
         nonlocal said
         try:
             share = float(control.read_text()) if control.exists() else 0.0
-        except (OSError, ValueError):
+        except OSError, ValueError:
             share = 0.0
         if bool(share) != said:
             said = bool(share)

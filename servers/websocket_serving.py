@@ -112,7 +112,7 @@ class WebSocketService:
         name: str,
         arguments: argparse.Namespace,
         answer: Answer,
-        connection_class: "type[WebSocketConnection] | None" = None,
+        connection_class: type[WebSocketConnection] | None = None,
     ) -> None:
         self.name = name
         self.answer = answer

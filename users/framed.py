@@ -142,7 +142,7 @@ class FramedClient(CallClient):
     has_streams = True
     ids = json_request_ids
 
-    def __init__(self, user: "FramedUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: FramedUser, endpoint: Endpoint) -> None:
         self.request_type = user.protocol_name  # type: ignore[misc]
         if needs_small_ids(user):
             self.ids = SmallIds()  # type: ignore[misc]

@@ -40,7 +40,7 @@ class HostileClient(Client):
 
     request_type = "hostile"
 
-    def __init__(self, user: "HostileUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: HostileUser, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
         self._protocol: str = user.protocol
         self._patience_s: float = options.value(user.environment.parsed_options, "patience")

@@ -32,7 +32,7 @@ THINK_S = float(os.environ["TRAFFIC_THINK_S"])
 USER_RATE = int(os.environ["TRAFFIC_RATE"]) / int(os.environ["TRAFFIC_USERS"]) if _module == "locust" else 0
 
 
-def get(user: "Shopper") -> None:
+def get(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.get(
         f"/api/items/{number}?page={number % 97}",
@@ -44,13 +44,13 @@ def get(user: "Shopper") -> None:
             response.failure("wrong item")
 
 
-def last_get(user: "Shopper") -> None:
+def last_get(user: Shopper) -> None:
     """The user stays connected but idle, so that thousands of users do not starve those that have yet to start."""
     get(user)
     time.sleep(int(os.environ["TRAFFIC_LIMIT_S"]))
 
 
-def post(user: "Shopper", ref: str = "") -> None:
+def post(user: Shopper, ref: str = "") -> None:
     number = random.getrandbits(30)
     key = ref or f"order-{number}"
     with user.client.post(
@@ -67,14 +67,14 @@ def post(user: "Shopper", ref: str = "") -> None:
             user.cookie = cart["trace"]
 
 
-def ledger(user: "Shopper") -> None:
+def ledger(user: Shopper) -> None:
     with orders.write() as ref:
         post(user, ref)
     if len(first_refs) < 2_000:
         first_refs.append(str(ref))
 
 
-def session(user: "Shopper") -> None:
+def session(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.request(
         "POST" if number % 2 else "GET",
@@ -89,14 +89,14 @@ def session(user: "Shopper") -> None:
             response.failure("wrong result")
 
 
-def repeated(user: "Shopper") -> None:
+def repeated(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.get(f"/api/pages/{number}", name="/api/pages/:id", catch_response=True) as response:
         if response.headers.get("Vary") != "Origin, Cookie" or response.json()["id"] != number:
             response.failure("wrong page")
 
 
-def auth(user: "Shopper") -> None:
+def auth(user: Shopper) -> None:
     number, name = random.getrandbits(30), user.token[-8:]
     with user.client.get(
         f"/api/accounts/{number}", auth=(name, user.token[-24:]), name="/api/accounts/:id", catch_response=True
@@ -106,7 +106,7 @@ def auth(user: "Shopper") -> None:
             response.failure("wrong account")
 
 
-def download(user: "Shopper") -> None:
+def download(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.get(
         f"/api/exports/{number}", headers={"Authorization": user.token}, name="/api/exports/:id", catch_response=True
@@ -115,7 +115,7 @@ def download(user: "Shopper") -> None:
             response.failure("wrong export")
 
 
-def large(user: "Shopper") -> None:
+def large(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.get(
         f"/api/files/{number}", headers={"Authorization": user.token}, name="/api/files/:id", catch_response=True
@@ -124,7 +124,7 @@ def large(user: "Shopper") -> None:
             response.failure("wrong file")
 
 
-def redirect(user: "Shopper") -> None:
+def redirect(user: Shopper) -> None:
     number = random.getrandbits(30)
     with user.client.get(
         f"/api/links/{number}", headers={"Authorization": user.token}, name="/api/links/:id", catch_response=True
@@ -133,7 +133,7 @@ def redirect(user: "Shopper") -> None:
             response.failure("wrong item")
 
 
-def visit(user: "Shopper") -> None:
+def visit(user: Shopper) -> None:
     for step in STEPS:
         number = random.getrandbits(30)
         with user.client.get(f"/api/visits/{step}?id={number}", name=f"step {step}", catch_response=True) as response:
@@ -144,7 +144,7 @@ def visit(user: "Shopper") -> None:
                 user.cookie = user.cookie or page["trace"]
 
 
-def identical(user: "Shopper") -> None:
+def identical(user: Shopper) -> None:
     user.client.get("/health")
 
 

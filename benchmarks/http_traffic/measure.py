@@ -32,7 +32,7 @@ class Cost(NamedTuple):
 class Run(NamedTuple):
     """A tool that is sending requests."""
 
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
     server: Nginx
 
     def wait_until(self, reached: Callable[[Counters], bool]) -> None:
@@ -90,7 +90,7 @@ class Run(NamedTuple):
             os.kill(pid, signal.SIGUSR2)
 
 
-def _descendants(process: "subprocess.Popen[bytes]") -> list[psutil.Process]:
+def _descendants(process: subprocess.Popen[bytes]) -> list[psutil.Process]:
     return list(psutil.Process(process.pid).children(recursive=True)) if process.poll() is None else []
 
 

@@ -70,7 +70,7 @@ class Nginx:
 
 
 @contextmanager
-def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator["subprocess.Popen[bytes]"]:
+def child(command: Sequence[str], cores: slice, **options: Any) -> Iterator[subprocess.Popen[bytes]]:
     """A process that ends with the block, or with this process if that is killed."""
     prctl = ctypes.CDLL(None).prctl
 

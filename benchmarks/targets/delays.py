@@ -46,7 +46,7 @@ DRAWN = 1 << 16
 AWAKE_NS = 150_000
 
 
-def draw_ns(text: str, seed: int = 1) -> "np.ndarray[Any, np.dtype[np.int64]]":
+def draw_ns(text: str, seed: int = 1) -> np.ndarray[Any, np.dtype[np.int64]]:
     """`DRAWN` delays of a distribution, shuffled: its quantiles at equal distances, so that it is met exactly."""
     kind, *numbers = text.split(":")
     values = [float(number) for number in numbers]

@@ -63,7 +63,7 @@ def running(mode: str) -> Iterator[str]:
             _wait_for(lambda: request(address, EDIT).json()["success"])
             _wait_for(lambda: request(address, "/probe/requests").json())
             yield address
-        except (OSError, ValueError):
+        except OSError, ValueError:
             print(log.read_text(), file=sys.stderr)
             raise
         if "Traceback" in log.read_text():

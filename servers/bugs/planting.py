@@ -8,15 +8,13 @@ right one, chosen before the first connection.
 import argparse
 import os
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.serving import CannotServe
 
 SWITCH: Final = "SWARMPROOF_ZOO"
 SWITCHED_ON: Final = "1"
-
-B = TypeVar("B")
 
 
 def add_bug_option(parser: argparse.ArgumentParser) -> None:
@@ -28,7 +26,7 @@ def add_bug_option(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def planted(name: str, bugs: Mapping[str, B], server: str) -> B:
+def planted[B](name: str, bugs: Mapping[str, B], server: str) -> B:
     """What stands in the place of the healthy part. Raises CannotServe without the switch, or for an unknown name."""
     if os.environ.get(SWITCH) != SWITCHED_ON:
         raise CannotServe(

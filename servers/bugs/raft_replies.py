@@ -178,7 +178,7 @@ def propose_silently(node: RaftNode, payload: bytes) -> bool:
     """Have a write applied that nobody waits for; whether it was proposed."""
     try:
         node.core.propose(payload)
-    except (NotLeader, Busy):
+    except NotLeader, Busy:
         return False
     node.wake()
     return True

@@ -182,7 +182,7 @@ class Node:
                 for envelope in client.codec.receive_data(data):
                     self._answer(client, envelope)
 
-    def _answer(self, client: "_Client", envelope: Envelope) -> None:
+    def _answer(self, client: _Client, envelope: Envelope) -> None:
         """Answer now, or when this node has applied the operation. Without an answer the client's time runs out."""
         request_id = envelope.request_id
         if envelope.msg_type != MsgType.KV:

@@ -56,7 +56,7 @@ class Device:
         keep_packets: int = MAX_KEPT_PACKETS,
         max_payload_bytes: int = MAX_PAYLOAD_BYTES,
         metrics: DeviceMetrics | None = None,
-        connection_class: "type[DeviceConnection] | None" = None,
+        connection_class: type[DeviceConnection] | None = None,
     ) -> None:
         self.metrics = metrics if metrics is not None else DeviceMetrics()
         self._connection_class = connection_class or DeviceConnection
@@ -72,7 +72,7 @@ class Device:
         self.acceptor: RefusableAcceptor | None = None
         self._reject_timer: Any = None
 
-    def listen(self, host: str, port: int) -> "RefusableAcceptor":
+    def listen(self, host: str, port: int) -> RefusableAcceptor:
         """Raises CannotServe."""
         self.acceptor = RefusableAcceptor(listen(host, port), self.group.accept)
         self._enter_step()

@@ -21,10 +21,10 @@ _ERROR = int(MsgType.ERROR)
 class Service(Protocol):
     """What the node does for clients."""
 
-    def on_request(self, client: "ClientConnection", request_id: int, request: KvRequest, payload: bytes) -> None:
+    def on_request(self, client: ClientConnection, request_id: int, request: KvRequest, payload: bytes) -> None:
         """Answer now or later by `client.reply`; `payload` is the request as it came."""
 
-    def has_replies(self, client: "ClientConnection") -> None:
+    def has_replies(self, client: ClientConnection) -> None:
         """`client.flush` wants to be called at the end of this turn."""
 
 

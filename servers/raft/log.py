@@ -82,7 +82,7 @@ class DurableLog:
         *,
         files: Files | None = None,
         segment_bytes: int = SEGMENT_BYTES,
-    ) -> tuple["DurableLog", HardState, Snapshot | None, list[Entry]]:
+    ) -> tuple[DurableLog, HardState, Snapshot | None, list[Entry]]:
         """Lock and read a directory, creating it when missing. The entries are those behind the snapshot.
 
         Raises DirectoryInUse, WrongDirectory, LogCorrupt (with `file` and `offset`), DiskFailed.

@@ -202,7 +202,7 @@ class KvStateMachine:
         """Every key with its value (None = deleted) and version, for people and tests."""
         return [(key, value, version) for key, (value, version) in self._keys.items()]
 
-    def _begin_session(self, client_id: int, seq: int) -> "_Session | KvReply":
+    def _begin_session(self, client_id: int, seq: int) -> _Session | KvReply:
         """A session for a client that has none, or why this write is not applied."""
         last_seq = self._forgotten.get(client_id)
         if last_seq is None:

@@ -1,7 +1,5 @@
 """A call that takes its time: its tool's steps, one after the other, on timers of the hub. No greenlet."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, Any
 

@@ -50,7 +50,7 @@ def mark(
         raise MarkError(f"cannot store the mark in {error.filename or run}: {error.strerror or error}") from error
 
 
-def _running(path: Path | None) -> "RunDirectory":
+def _running(path: Path | None) -> RunDirectory:
     from swarmproof.records.marks import MarkError, is_loading
     from swarmproof.records.run_directory import RunDirectory
 
@@ -64,14 +64,14 @@ def _running(path: Path | None) -> "RunDirectory":
     )
 
 
-def _mark_now(run: "RunDirectory", name: str, for_s: float) -> None:
+def _mark_now(run: RunDirectory, name: str, for_s: float) -> None:
     from swarmproof.records.marks import mark_now
 
     record = mark_now(run, name, for_s)
     say(f'marked "{record.target}" at {record.elapsed_s:.1f} s of {run.path}')
 
 
-def _add_later(run: "RunDirectory", name: str, at: str, for_s: float) -> None:
+def _add_later(run: RunDirectory, name: str, at: str, for_s: float) -> None:
     from swarmproof.core.portable import system
     from swarmproof.records.marks import MARKS_JSONL, MarkError, add_later, finished_load, length_s
     from swarmproof.records.moments import seconds_into_load

@@ -196,9 +196,7 @@ def shrink(
     raise typer.Exit(shrink_run(run, plan, write, settings, private_logs=private_logs))
 
 
-def repeat_run(
-    plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: "OpenedPlan | None" = None
-) -> int:
+def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: OpenedPlan | None = None) -> int:
     """Run `--repeat` with the parameters of `swarmproof run` in `given`. Returns the exit code. Raises PlanError."""
     from swarmproof.running.api.options import RunOptions, as_json
     from swarmproof.running.plan.errors import PlanError
@@ -220,7 +218,7 @@ def repeat_run(
     return repeat(base, plan, options, given["repeat"], settings)
 
 
-def _settings(out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool) -> "Settings":
+def _settings(out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool) -> Settings:
     from swarmproof.records.periods import parse_duration_s
     from swarmproof.running.plan.errors import PlanError
     from swarmproof.running.plan.overrides import parsed

@@ -51,7 +51,7 @@ def up(
         printer.say(f"logs in {supervisor.run.nodes_dir}; stop with Ctrl-C or `swarmproof down`")
         while not supervisor.ended.wait(LOOK_AT_SIGNALS_S):
             pass
-    except (KeyboardInterrupt, Terminated):
+    except KeyboardInterrupt, Terminated:
         pass  # being told to stop is how this command ends well
     finally:
         with undisturbed():

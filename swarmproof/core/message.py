@@ -56,11 +56,11 @@ class Message:
         return self.details or (f"{self.sentence}; {self.next_step}" if self.next_step else self.sentence)
 
     @classmethod
-    def from_record(cls, text: str, next_step: str) -> "Message":
+    def from_record(cls, text: str, next_step: str) -> Message:
         """Records store the whole `text`, which earlier releases show, and the next step beside it."""
         return cls(text.removesuffix(f"; {next_step}"), next_step)
 
-    def with_prefix(self, prefix: str) -> "Message":
+    def with_prefix(self, prefix: str) -> Message:
         return Message(prefix + self.sentence, self.next_step, self.details and prefix + self.details)
 
     def __str__(self) -> NoReturn:

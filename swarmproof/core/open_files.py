@@ -14,7 +14,7 @@ def raise_descriptor_limit() -> None:
     if soft != hard:
         try:
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        except (ValueError, OSError):
+        except ValueError, OSError:
             pass  # macOS names a limit that it does not grant; connecting will tell
 
 

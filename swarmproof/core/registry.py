@@ -13,9 +13,7 @@ from contextlib import contextmanager, suppress
 from functools import cache, cached_property
 from importlib.metadata import Distribution, EntryPoint, EntryPoints, entry_points
 from pathlib import Path
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class PluginError(Exception):
@@ -42,7 +40,7 @@ def _declared_in_checkout() -> list[EntryPoint]:
     """After `git pull`, the metadata of an editable install is stale, and a missing workload would change verdicts."""
     try:
         project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return []
     groups = project.get("entry-points", {}) if project.get("name") == "swarmproof" else {}
     return [EntryPoint(name, value, group) for group, names in groups.items() for name, value in names.items()]
@@ -103,7 +101,7 @@ def plugin_failure(error: Exception) -> str:
     return ""
 
 
-class Registry(Mapping[str, T]):
+class Registry[T](Mapping[str, T]):
     """The entry points of one group. Each is imported on first use, so a broken one affects only its own users.
 
     An entry point names an instance of `expected`, or a subclass that takes no arguments. `prepare(name,
@@ -215,7 +213,7 @@ def check_method(instance: object, name: str, *parameters: str) -> None:
     """Errors: PluginError unless the method can be called with one argument for each of `parameters`."""
     try:
         inspect.signature(getattr(instance, name)).bind(*parameters)
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         wanted = ", ".join(("self", *parameters))
         raise PluginError(f"{type(instance).__name__} must define {name}({wanted})") from None
 

@@ -11,10 +11,7 @@ import contextlib
 import heapq
 from collections.abc import Callable, Iterable, Iterator, Mapping, MappingView
 from contextvars import ContextVar
-from typing import Any, Final, TypeVar
-
-T = TypeVar("T")
-_Tuple = TypeVar("_Tuple", bound=tuple[Any, ...])
+from typing import Any, Final
 
 #: Sorting so many tuples takes a few milliseconds.
 _SORTED_AT_ONCE: Final = 5_000
@@ -38,14 +35,14 @@ def give_way() -> None:
         pause()
 
 
-def interruptible(items: Iterable[T]) -> Iterable[T]:
+def interruptible[T](items: Iterable[T]) -> Iterable[T]:
     """Mark a point before each item of one pass. The pass leaves out what is added to a dict or set meanwhile."""
     if not (pause := _pause.get()):
         return items
     return _with_pauses(list(items) if isinstance(items, Mapping | MappingView | set) else items, pause)
 
 
-def interruptible_sort(items: list[_Tuple]) -> list[_Tuple]:
+def interruptible_sort[Tuple: tuple[Any, ...]](items: list[Tuple]) -> list[Tuple]:
     """Return `sorted(items)`, with points in between."""
     if not _pause.get() or len(items) <= _SORTED_AT_ONCE:
         return sorted(items)
@@ -53,7 +50,7 @@ def interruptible_sort(items: list[_Tuple]) -> list[_Tuple]:
     return list(interruptible(heapq.merge(*(sorted(items[first : first + _SORTED_AT_ONCE]) for first in firsts))))
 
 
-def _with_pauses(items: Iterable[T], pause: Callable[[], None]) -> Iterator[T]:
+def _with_pauses[T](items: Iterable[T], pause: Callable[[], None]) -> Iterator[T]:
     for item in items:
         pause()
         yield item

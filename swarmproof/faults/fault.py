@@ -9,7 +9,7 @@ import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import Recipe
@@ -34,7 +34,6 @@ PEER_LINKS: Final = PEERS
 CLIENT_LINKS: Final = CLIENTS
 WITH_LINKS: Final = "with links (`links = true` in [[target]], or `swarmproof up --links`)"
 
-T = TypeVar("T")
 MEMBER_TARGETS: Final = ("leader", "follower", "majority", "all", "node")
 
 
@@ -74,7 +73,7 @@ class Injection:
     #: The selector as it was written, such as "leader".
     target: str = ""
     #: Runs the shell commands of the fault `command`; None without a plan.
-    commands: "Commands | None" = None
+    commands: Commands | None = None
     #: Returns whether the run is shutting down. A fault should then undo its changes, and start no process.
     is_abandoned: Callable[[], bool] = lambda: False
     #: Sleeps for this many seconds, or until the run shuts down.
@@ -121,7 +120,7 @@ class Injection:
         """The same as `nodes`."""
         return self.nodes
 
-    def value(self, option: Option[T]) -> T:
+    def value[T](self, option: Option[T]) -> T:
         """The option's value, or its default. Errors: KeyError if it has neither."""
         text = self.options.get(option.name, option.default)
         if text is None:

@@ -68,7 +68,7 @@ class TargetProfile:
     wiring: Wiring | None = None
 
     @classmethod
-    def of_running(cls, target: Target, wiring: Wiring | None) -> "TargetProfile":
+    def of_running(cls, target: Target, wiring: Wiring | None) -> TargetProfile:
         """The profile of a started target, with the capabilities that it was started with."""
         nodes = [member.name for member in target.selectable_members]
         has_data = all(member.data is not None for member in target.members)

@@ -2,11 +2,9 @@
 
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from pydantic import TypeAdapter
-
-T_co = TypeVar("T_co", covariant=True)
 
 #: The keys of every `[[fault]]` table.
 RESERVED: Final = frozenset(
@@ -35,13 +33,13 @@ def read_yes(text: str) -> bool:
 
 
 @dataclass(frozen=True)
-class Option(Generic[T_co]):
+class Option[T]:
     """An option of a fault: `Option("files", int, example="10", default="3")`. `Injection.value` gives its value."""
 
     #: Its key in `[[fault]]`, and its name in `name=value`.
     name: str
     #: Converts the text of a value, or raises ValueError.
-    read: Callable[[str], T_co]
+    read: Callable[[str], T]
     _: KW_ONLY
     #: A valid value as text, for messages and `swarmproof faults`.
     example: str

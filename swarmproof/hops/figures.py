@@ -135,7 +135,7 @@ class Comparison:
     @classmethod
     def of(
         cls, record: HopRecord, load: Period, faults: Sequence[Period], unconfirmed: Sequence[Period] = ()
-    ) -> "Comparison":
+    ) -> Comparison:
         rows = confirmed(record.rows, unconfirmed)
         first_ns = min(
             (begin for begin, _ in faults), default=load[0] + min(END_S * NS_PER_S, (load[1] - load[0]) // 3)

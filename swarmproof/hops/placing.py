@@ -49,8 +49,8 @@ class _Item:
     depth: float = 0.0
     across: float = 0.0
     along: float = 0.0
-    above: list["_Item"] = field(default_factory=list)
-    below: list["_Item"] = field(default_factory=list)
+    above: list[_Item] = field(default_factory=list)
+    below: list[_Item] = field(default_factory=list)
 
 
 def place(boxes: Mapping[str, Size], labels: Mapping[Hop, Size]) -> Placement:

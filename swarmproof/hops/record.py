@@ -80,13 +80,13 @@ class HopFigures:
     #: `unanswered` by age; see `FIRST_AGE_MS`.
     ages: list[float] = field(default_factory=list)
     #: The parts of these figures for which an instance is known.
-    by_instance: dict[Instances, "HopFigures"] = field(default_factory=dict)
+    by_instance: dict[Instances, HopFigures] = field(default_factory=dict)
 
     @property
     def all_connections(self) -> float:
         return self.connections + self.unix_connections
 
-    def add(self, other: "HopFigures", weight: float = 1.0) -> None:
+    def add(self, other: HopFigures, weight: float = 1.0) -> None:
         for name in _ADDITIVE:
             setattr(self, name, getattr(self, name) + weight * getattr(other, name))
         self.oldest_s = max(self.oldest_s, other.oldest_s)
@@ -94,7 +94,7 @@ class HopFigures:
         for instances, part in other.by_instance.items():
             self.add_part(instances, part, weight)
 
-    def add_part(self, instances: Instances, part: "HopFigures", weight: float = 1.0) -> None:
+    def add_part(self, instances: Instances, part: HopFigures, weight: float = 1.0) -> None:
         """Add to `by_instance` only."""
         if instances not in self.by_instance:
             self.by_instance[instances] = HopFigures()
@@ -146,7 +146,7 @@ class Row:
         return {"ns": [self.begin_ns, self.end_ns], "hops": hops} | {key: one for key, one in optional.items() if one}
 
     @classmethod
-    def from_json(cls, stored: Mapping[str, Any]) -> "Row":
+    def from_json(cls, stored: Mapping[str, Any]) -> Row:
         begin_ns, end_ns = map(int, stored["ns"])
         if end_ns <= begin_ns:
             raise ValueError("a row has no length")
@@ -265,12 +265,12 @@ class HopRecord:
     inferred: frozenset[Hop] = frozenset()
 
     @classmethod
-    def of(cls, layout: Layout, rows: Sequence[Row]) -> "HopRecord":
+    def of(cls, layout: Layout, rows: Sequence[Row]) -> HopRecord:
         shares = _likely_callers(layout, rows)
         inferred = frozenset(Hop(caller, callee) for callee, callers in shares.items() for caller in callers)
         return cls(layout, [_with_callers(row, shares) for row in interruptible(rows)], inferred)
 
-    def into(self, services: Container[str]) -> "HopRecord":
+    def into(self, services: Container[str]) -> HopRecord:
         """Return the record with only the calls to these services."""
         rows = [
             replace(row, hops={hop: figures for hop, figures in row.hops.items() if hop.callee in services})

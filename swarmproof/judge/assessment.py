@@ -93,7 +93,7 @@ class Assessment:
     verdict_if_claimed: str | None = None
 
     @classmethod
-    def not_applicable(cls, name: str, why: str, *, not_checked: tuple[str, ...] = ()) -> "Assessment":
+    def not_applicable(cls, name: str, why: str, *, not_checked: tuple[str, ...] = ()) -> Assessment:
         return cls(name, [Finding.of(name, NOT_APPLICABLE, why)], not_checked=not_checked)
 
     @property
@@ -118,21 +118,21 @@ class Assessment:
     def reason(self) -> str:
         return self.headline.full_text
 
-    def with_headline(self, finding: Finding) -> "Assessment":
+    def with_headline(self, finding: Finding) -> Assessment:
         headline = self.headline
         return replace(self, findings=[finding if other is headline else other for other in self.findings])
 
-    def reworded(self, sentence: str, *, details: str = "") -> "Assessment":
+    def reworded(self, sentence: str, *, details: str = "") -> Assessment:
         """Change the words of the headline, and none of its other fields."""
         return self.with_headline(replace(self.headline, sentence=sentence, details=details))
 
-    def with_explanation(self, explanation: dict[str, str] | None) -> "Assessment":
+    def with_explanation(self, explanation: dict[str, str] | None) -> Assessment:
         """Add the cause in the store's terms. The setting that prevents it becomes the next step of a violation."""
         step = (explanation or {}).get("next_step", "")
         findings = [finding.with_diagnosis(step) if finding.effect == INVALID else finding for finding in self.findings]
         return replace(self, findings=findings, explanation=explanation)
 
-    def with_possible_further_losses(self) -> "Assessment":
+    def with_possible_further_losses(self) -> Assessment:
         writes = replace(self.writes, is_lower_bound=True)
         return replace(self, writes=writes, evidence=self.evidence | {"lost_at_least": True})
 

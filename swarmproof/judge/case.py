@@ -151,7 +151,7 @@ class Case:
         loader: LatencyLoader | None = None,
         changes: RunInfo | None = None,
         faults: list[FaultRecord] | None = None,
-    ) -> "Case":
+    ) -> Case:
         """Read a run directory, as far as its files are whole. Errors: HistoryError, RunDirectoryError.
 
         `changes` replace fields of run.json, and `faults` the recorded ones.
@@ -233,11 +233,11 @@ class Case:
         calls = (self.outline.call, self.events.activity.call)
         return min((int(column.min()) for column in calls if len(column)), default=0)
 
-    def parts(self) -> Iterator["CasePart"]:
+    def parts(self) -> Iterator[CasePart]:
         """Load one part after the other. Errors: HistoryError."""
         return map(self.part, range(len(self.divided.parts)))
 
-    def part(self, number: int) -> "CasePart":
+    def part(self, number: int) -> CasePart:
         """Load a part with the results that checks share. Errors: HistoryError."""
         known, lost, stale = self._part_results[number]
         part = CasePart(self, number)

@@ -25,7 +25,7 @@ class LostWrites:
     before_s: float | None = None
 
     @classmethod
-    def from_json(cls, values: Mapping[str, Any]) -> "LostWrites":
+    def from_json(cls, values: Mapping[str, Any]) -> LostWrites:
         what, fault, kind = (str(values[name]) for name in ("what", "fault", "fault_kind"))
         counts = int(values["lost"]), int(values["acknowledged"])
         before_s = None if values["before_s"] is None else float(values["before_s"])
@@ -53,7 +53,7 @@ class Finding:
     examined: int = 0
     loss: LostWrites | None = None
     #: Other findings with the same cause, as grouped by `decide`.
-    consequences: tuple["Finding", ...] = ()
+    consequences: tuple[Finding, ...] = ()
     #: A longer form of `sentence`, which becomes the reason of its check.
     details: str = field(default="", compare=False)
     #: Whether the check identified the cause, such as a reader without a login. An outage then does not explain it.
@@ -62,13 +62,13 @@ class Finding:
     @classmethod
     def of(
         cls, kind: str, effect: str, sentence: str, next_step: str = "", *, subject: str = "", details: str = ""
-    ) -> "Finding":
+    ) -> Finding:
         """Return a finding about the question of its kind. Pass `next_step` only for a cause that was diagnosed."""
         finding = cls(kind_of(kind).question, kind, subject, effect, sentence, details=details)
         return finding.with_diagnosis(next_step)
 
     @classmethod
-    def from_message(cls, kind: str, effect: str, message: Message, *, subject: str = "") -> "Finding":
+    def from_message(cls, kind: str, effect: str, message: Message, *, subject: str = "") -> Finding:
         return cls.of(kind, effect, message.sentence, message.next_step, subject=subject, details=message.text)
 
     @property
@@ -80,11 +80,11 @@ class Finding:
     def full_text(self) -> str:
         return self.details or self.sentence
 
-    def with_diagnosis(self, next_step: str) -> "Finding":
+    def with_diagnosis(self, next_step: str) -> Finding:
         """Return the finding with the remedy for its specific cause, or unchanged if `next_step` is empty."""
         return replace(self, next_step=next_step, is_diagnosed=True) if next_step else self
 
-    def with_prefix(self, prefix: str) -> "Finding":
+    def with_prefix(self, prefix: str) -> Finding:
         return replace(self, sentence=prefix + self.sentence, details=prefix + self.full_text)
 
     def to_json(self) -> dict[str, Any]:
@@ -97,7 +97,7 @@ class Finding:
         return values | {name: value for name, value in optional.items() if value}
 
     @classmethod
-    def from_json(cls, values: Mapping[str, Any]) -> "Finding":
+    def from_json(cls, values: Mapping[str, Any]) -> Finding:
         """Errors: KeyError, TypeError, ValueError or OverflowError for what `to_json` did not write."""
         if values["effect"] not in EFFECTS:
             raise ValueError(f"there is no effect {values['effect']}")

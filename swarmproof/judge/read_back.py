@@ -35,7 +35,7 @@ class ReadBack:
     _leading: set[str] = field(default_factory=set)
 
     @classmethod
-    def of(cls, facts: Mapping[str, Any]) -> "ReadBack":
+    def of(cls, facts: Mapping[str, Any]) -> ReadBack:
         found = cls()
         for reads in RunInfo.from_json(facts).final_reads.values():
             found.stores += 1

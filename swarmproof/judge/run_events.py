@@ -141,7 +141,7 @@ def _gathered(batches: Iterable[_Batch]) -> RunEvents:
     return RunEvents(activity, packed, others, chosen, in_ledger)
 
 
-def _extend(column: "array[int]", numbers: Sequence[int]) -> None:
+def _extend(column: array[int], numbers: Sequence[int]) -> None:
     """Like `extend`, but faster."""
     try:
         column.frombytes(struct.pack(f"{len(numbers)}q", *numbers))

@@ -65,14 +65,14 @@ BUSY_BACKOFF_MAX_S: Final = 1.0
 BUSY_RETRIES: Final = 5
 
 
-def wants_kernel_times(user: "User") -> bool:
+def wants_kernel_times(user: User) -> bool:
     """Whether the kernel shall say when replies come to this user (`--receive-times`)."""
     who: str = options.value(user.environment.parsed_options, "receive_times")
     has_pace = open_load.has_rate(user) or not never_thinks(type(user))
     return who == "kernel" or (who == "auto" and has_pace)
 
 
-def hurries(user: "User") -> bool:
+def hurries(user: User) -> bool:
     """Whether this user runs at full throttle, where requests leave together (`load.timing.departures`)."""
     return getattr(user, "depth", 0) == 1 and not open_load.has_rate(user) and never_thinks(type(user))
 
@@ -122,7 +122,7 @@ class BaseClient:
     ids: ClassVar[IdSpace] = request_ids
     connection_class: type[Connection] = Connection
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         #: Untyped, because each protocol's user has other settings and hooks.
         self.user: Any = user
         parsed = user.environment.parsed_options
@@ -152,7 +152,7 @@ class BaseClient:
             connection.failover = self.failover
         return connection
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         """Return a copy of this client, sharing its connections, for another lane of the user (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
@@ -194,7 +194,7 @@ class Client(BaseClient):
     #: Whether it waits before it replaces a connection that ended without a reply, or with an unreadable one.
     paces_reconnects: ClassVar[bool] = False
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         self.connection: BaseConnection = self._connection_to(endpoint)
         self.connector = Connector(self)
@@ -282,7 +282,7 @@ class Client(BaseClient):
         expect: Any = ANY,
         allow_errors: Collection[int | str] = (),
         observer: CallLog | None = None,  # CPython speeds up calls only of functions without keyword-only parameters
-        exchange: "LongExchange | None" = None,
+        exchange: LongExchange | None = None,
     ) -> Any | None:
         """Send `request`, wait for its reply and check it. Returns the reply, or None after recording a failure.
 

@@ -12,7 +12,7 @@ from decimal import Decimal
 from functools import cache, partial
 from time import monotonic_ns
 from types import TracebackType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 from gevent import GreenletExit, getcurrent
@@ -31,8 +31,6 @@ from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.group_blocks import BlockClock
 from swarmproof.records.tracking.lineage import last_failure_ns, lineage
 from swarmproof.records.tracking.user_life import count_diverted_block, life_of
-
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 _NS_PER_UNIT: Final = {"ns": 1.0, "us": 1e3, "ms": 1e6, "s": 1e9, "min": 60e9, "h": 3600e9}
 #: Names and units are cells of tables and labels of Prometheus.
@@ -112,7 +110,7 @@ class group(contextlib.ContextDecorator):
         #: By greenlet, its open blocks: users may share one object.
         self._blocks: dict[Any, list[_Block]] = {}
 
-    def __call__(self, function: _Function) -> _Function:
+    def __call__[Function: Callable[..., Any]](self, function: Function) -> Function:
         kinds = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
         if any(is_kind(one) for is_kind in kinds for one in (function, inspect.unwrap(function))):
             raise TypeError(

@@ -5,8 +5,6 @@ registered when Locust builds its parser, and reach workers from the master. Non
 web form converts what was typed to the type of the default.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

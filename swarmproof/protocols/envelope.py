@@ -236,7 +236,7 @@ class EnvelopeCodec:
 
 
 @lru_cache(maxsize=8)
-def echo_writer(payload_bytes: int, codec: Codec = "binary") -> "EchoWriter | MsgpackEchoWriter":
+def echo_writer(payload_bytes: int, codec: Codec = "binary") -> EchoWriter | MsgpackEchoWriter:
     """The one of this size: thousands of connections that share it find it in the processor's cache."""
     return EchoWriter(payload_bytes) if codec == "binary" else MsgpackEchoWriter(payload_bytes)
 

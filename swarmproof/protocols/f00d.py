@@ -15,7 +15,7 @@ import struct
 from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from random import Random
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import orjson
 
@@ -120,10 +120,7 @@ def packet_heads(device_id: str, opcode: str = TOGGLE) -> tuple[bytes, bytes]:
     return off[: -len(PACKET_TAILS[0]) - MSG_ID_DIGITS], on[: -len(PACKET_TAILS[1]) - MSG_ID_DIGITS]
 
 
-Message = TypeVar("Message")
-
-
-class _Decoder(Generic[Message]):
+class _Decoder[Message]:
     """The framing, shared by packets and framed acknowledgements; a subclass reads the JSON object.
 
     Keeps less than `max_payload_bytes` + 7 bytes between two calls.
@@ -242,7 +239,7 @@ def match_acks(
                 break
             count += 1
             start = end
-    except (struct.error, ValueError, KeyError, TypeError, RemoteProtocolError):
+    except struct.error, ValueError, KeyError, TypeError, RemoteProtocolError:
         pass
     return count, start
 

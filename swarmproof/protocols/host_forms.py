@@ -71,7 +71,7 @@ class HostForm(NamedTuple):
     def is_name_only(self) -> bool:
         return not (self.scheme or self.rest) and len(self.nodes) == 1 and self.nodes[0].port is None
 
-    def at(self, target: "HostForm") -> "HostForm":
+    def at(self, target: HostForm) -> HostForm:
         """This host, moved to the nodes of `target`. What the target's URL states itself takes precedence."""
         if self.is_name_only:
             return self._replace(nodes=(Node(target.nodes[0].name.strip("[]"), None),))

@@ -19,7 +19,7 @@ else is a :class:`RemoteProtocolError`.
 import hashlib
 import hmac
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgpack
 
@@ -164,7 +164,7 @@ class TimeoutNow(NamedTuple):
     term: int
 
 
-PeerMessage: TypeAlias = (
+type PeerMessage = (
     VoteRequest
     | VoteReply
     | Append

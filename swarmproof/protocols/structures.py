@@ -9,7 +9,7 @@ Replies may come in any order.
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgpack
 
@@ -127,10 +127,7 @@ def decode_reply(data: bytes) -> Reply:
     return Reply(*fields)
 
 
-M = TypeVar("M")
-
-
-class MessageDecoder(Generic[M]):
+class MessageDecoder[M]:
     """Requests or replies from the stream of one connection. See `swarmproof.protocols.errors` for the contract."""
 
     def __init__(self, decode: Callable[[bytes], M]) -> None:

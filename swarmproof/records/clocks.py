@@ -61,7 +61,7 @@ def read_clocks(run: RunDirectory) -> dict[str, ClockOffset]:
     """By process; entries that cannot be read, or a file that is not there, are no offsets."""
     try:
         written: Any = run.read_json(CLOCKS_JSON)
-    except (RunDirectoryError, OSError):
+    except RunDirectoryError, OSError:
         written = []
     clocks = {}
     for process, values in written.items() if isinstance(written, dict) else ():

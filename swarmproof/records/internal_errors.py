@@ -15,7 +15,7 @@ import os
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, NamedTuple, ParamSpec, TypeVar
+from typing import Final, NamedTuple
 
 from swarmproof.records.tracking.exception_state import exception_state
 
@@ -24,9 +24,6 @@ logger = logging.getLogger("swarmproof.fleet")
 #: The first few explain the result, and a broken function may fail on every request.
 _MAX_LINES: Final = 20
 _MAX_TEXT_CHARS: Final = 500
-
-_Parameters = ParamSpec("_Parameters")
-_Result = TypeVar("_Result")
 
 
 class InternalError(NamedTuple):
@@ -99,11 +96,11 @@ def is_internal(error: BaseException) -> bool:
     return exception_state(error).is_internal
 
 
-def bookkeeping(function: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
+def bookkeeping[**Parameters, Result](function: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
     """Decorate a function whose exceptions are internal errors. They are recorded, and raised again."""
 
     @functools.wraps(function)
-    def call(*arguments: _Parameters.args, **named: _Parameters.kwargs) -> _Result:
+    def call(*arguments: Parameters.args, **named: Parameters.kwargs) -> Result:
         try:
             return function(*arguments, **named)
         except Exception as error:

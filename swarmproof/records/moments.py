@@ -43,7 +43,7 @@ def seconds_into_load(text: str, start_time: float | None, length_s: float) -> f
         moments = {
             datetime.combine(day, of_day.replace(fold=fold), zone).timestamp() for day in days for fold in (0, 1)
         }
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise ValueError(f"{text!r} is not a time; {_FORMS}") from None
     found = [max(at - start_time, 0.0) for at in moments if math.floor(start_time) <= at <= start_time + length_s]
     period = f"from {first:%Y-%m-%d %H:%M:%S %Z} to {last:%Y-%m-%d %H:%M:%S %Z}"
@@ -67,5 +67,5 @@ def _zone_named(name: str | None) -> tzinfo | None:
     try:
         offset = _OFFSET.fullmatch(name)
         return clock_time.fromisoformat(f"00:00{offset[1]}").tzinfo if offset else ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise ValueError(f"{name!r} is not a known time zone; write it like Z, +02:00 or Europe/Berlin") from None

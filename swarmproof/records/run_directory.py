@@ -54,7 +54,7 @@ class RunDirectory:
         self.path = path
 
     @classmethod
-    def create(cls, root: Path | str, name: str) -> "RunDirectory":
+    def create(cls, root: Path | str, name: str) -> RunDirectory:
         """Make ``root/<time>-<name>`` and point ``root/latest`` at it. Errors: RunDirectoryError."""
         root = Path(root)
         run = cls(new_folder(root, name))
@@ -64,7 +64,7 @@ class RunDirectory:
         return run
 
     @classmethod
-    def open(cls, path: Path | str) -> "RunDirectory":
+    def open(cls, path: Path | str) -> RunDirectory:
         """Take an existing run directory. Errors: RunDirectoryError when there is none."""
         path = follow_latest(Path(path))
         if not path.exists():

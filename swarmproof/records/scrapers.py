@@ -104,12 +104,12 @@ class Handover:
         write_atomically(_file(home), json.dumps(asdict(self)))
 
     @classmethod
-    def take(cls, home: RunDirectory) -> "Handover | None":
+    def take(cls, home: RunDirectory) -> Handover | None:
         """Read and remove it. There is none unless a scraper is awaited."""
         try:
             values = json.loads(_file(home).read_bytes())
             _file(home).unlink()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         known = {name: Scraper(**one) for name, one in values["scrapers"]["known"].items()}
         return cls(**values | {"scrapers": Scrapers(values["scrapers"]["wait_s"], known)})

@@ -147,5 +147,5 @@ class ProgressWatch:
     def _read(self) -> _Progress | None:
         try:
             return _Progress(*json.loads(system.when_unused(_file(self._run).read_bytes))) if self._run else None
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return None

@@ -3,9 +3,6 @@
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TypeVar
-
-T = TypeVar("T")
 
 #: Called with the name of a step and the share of it that is done.
 observer: ContextVar[Callable[[str, float], None] | None] = ContextVar("observer", default=None)
@@ -34,7 +31,7 @@ def advance(step: str, share: float = 0.0) -> None:
         show(step, share)
 
 
-def tracked(step: str, items: Sequence[T]) -> Iterator[T]:
+def tracked[T](step: str, items: Sequence[T]) -> Iterator[T]:
     """The items, each an equal part of the step."""
     for done, item in enumerate(items):
         advance(step, done / len(items))

@@ -7,7 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.labels import labels_text
 from swarmproof.core.listing import name_some
@@ -69,8 +69,6 @@ BROKEN: Final = (
 #: A load generator writes a line of progress every second; one that is silent for longer than this is gone.
 _GONE_AFTER_S: Final = 10.0
 _EVIDENCE: Final = ("invalid_keys", "unknown_keys", "losses")
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -254,7 +252,7 @@ def read_contents(
     verdict: Verdict | None = None,
     *,
     loader: LatencyLoader | None = None,
-    amended: "Recheck | None" = None,
+    amended: Recheck | None = None,
 ) -> Contents:
     """Read a run; missing or damaged files become `notes`. Errors: RunDirectoryError for a newer format.
 
@@ -313,7 +311,7 @@ def read_contents(
     return contents
 
 
-def _with_later_marks(contents: Contents, loader: LatencyLoader) -> "Recheck | None":
+def _with_later_marks(contents: Contents, loader: LatencyLoader) -> Recheck | None:
     from swarmproof.judge.rechecking.amended import recheck  # see `_renew_verdict`
 
     try:
@@ -324,7 +322,7 @@ def _with_later_marks(contents: Contents, loader: LatencyLoader) -> "Recheck | N
     return amended
 
 
-def _amend(contents: Contents, amended: "Recheck") -> None:
+def _amend(contents: Contents, amended: Recheck) -> None:
     from swarmproof.judge.outages.costs import summary_of
 
     contents.use_verdict(amended.verdict)
@@ -381,7 +379,7 @@ def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo, loader: 
     contents.use_verdict(verdict)
 
 
-def _read(contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T:
+def _read[T](contents: Contents, what: str, read: Callable[[], T], nothing: T) -> T:
     """What `read` gives, or `nothing` and a note."""
     try:
         return read()

@@ -155,7 +155,7 @@ def inline(text: object) -> str:
     return f"<code>{re.sub('[^0-9A-Za-z ]', _reference, shown)}</code>" if shown else ""
 
 
-def _reference(match: "re.Match[str]") -> str:
+def _reference(match: re.Match[str]) -> str:
     return f"&#{ord(match[0])};"
 
 

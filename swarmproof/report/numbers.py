@@ -52,7 +52,7 @@ def utc_time(at_s: float | None) -> str:
     """`2026-01-31 12:00:00 UTC`, or "" if the timestamp is missing or out of range."""
     try:
         return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(at_s))
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return ""
 
 
@@ -60,5 +60,5 @@ def local_time(at_s: float | None) -> str:
     """`2026-01-31 12:00:00`, or "" if the timestamp is missing or out of range."""
     try:
         return "" if at_s is None else time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return ""

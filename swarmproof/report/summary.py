@@ -119,7 +119,7 @@ class Summary:
     #: What the times by the header of `--split-by` show; "" without that option.
     split: str = ""
 
-    def reworded(self, change: Callable[[str], str]) -> "Summary":
+    def reworded(self, change: Callable[[str], str]) -> Summary:
         """Return it with `change` applied to each sentence."""
         return replace(
             self,

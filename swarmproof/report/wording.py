@@ -159,7 +159,7 @@ def fault_line(fault: FaultRecord, at_s: float, time: RecoveryTime | None = None
     return "; ".join([what_happened(fault, at_s), *what_came_of_it(fault, time)])
 
 
-def fault_summary(contents: "Contents", fault: FaultRecord) -> str:
+def fault_summary(contents: Contents, fault: FaultRecord) -> str:
     """The fault's line, with any further elections before the next fault."""
     line = fault_line(fault, contents.fault_at_s(fault), contents.stored.check("liveness").facts.recovery)
     elections = further_elections(contents, fault)
@@ -173,7 +173,7 @@ def fault_summary(contents: "Contents", fault: FaultRecord) -> str:
     return f"{line}; {what}: {last.leader}{cluster} leads{term} after {after_s:.2f} s"
 
 
-def further_elections(contents: "Contents", fault: FaultRecord) -> list[Leader]:
+def further_elections(contents: Contents, fault: FaultRecord) -> list[Leader]:
     """The elections between this fault and the next, except the one that the fault's record has."""
     later = (one.requested_ns for one in contents.faults if one.took_effect and one.requested_ns > fault.requested_ns)
     until_ns = min(later, default=math.inf)

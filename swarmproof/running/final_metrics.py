@@ -89,7 +89,7 @@ class _Outcome:
     def __init__(self, path: Path, exit_code: int | None) -> None:
         self._run, self._exit_code = RunDirectory(path), exit_code
 
-    def collect(self) -> Iterator["Metric"]:
+    def collect(self) -> Iterator[Metric]:
         from swarmproof.report.metric_families import PENDING, RESULTS, outcome_families, published, result_name
 
         run, stored = self._run, {}

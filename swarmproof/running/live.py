@@ -69,7 +69,7 @@ class LiveProgress:
         self._totals: deque[tuple[float, int]] = deque([(0.0, 0)], maxlen=_SLOW_LINES)
         self.phase = CurrentPhase()
 
-    def __enter__(self) -> "LiveProgress":
+    def __enter__(self) -> LiveProgress:
         if self._printer.is_terminal and not self._printer.quiet:
             waiting = Text("load is starting ...", style="dim")
             self._live = Live(waiting, console=self._printer.out, transient=True, auto_refresh=False)

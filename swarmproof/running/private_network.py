@@ -61,7 +61,7 @@ class PrivateNetwork:
             self.close()
             raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
 
-    def create_hub(self, context: Context) -> "Hub":
+    def create_hub(self, context: Context) -> Hub:
         from swarmproof.targets.network.namespaces.hub import Hub  # most runs never need it
 
         self._hub = Hub(context.guard, context.nodes_dir, context.on_death)

@@ -69,7 +69,7 @@ def supervise(request: RunRequest) -> tuple[int, Contents | None]:
 def _noting_termination(session: Session) -> Iterator[None]:
     try:
         yield
-    except (KeyboardInterrupt, Terminated):
+    except KeyboardInterrupt, Terminated:
         with undisturbed():
             session.note_termination()
         raise

@@ -137,7 +137,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         self.engine = self._new_engine(PROBE_KEY)
 
     @classmethod
-    def for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> "Supervisor":
+    def for_plan(cls, run: RunDirectory, resolved: ResolvedPlan, printer: Printer, users: int = 0) -> Supervisor:
         """A supervisor for a plan's targets. If they get namespaces, this process enters a private network for good."""
         tables, plan = resolved.tables, resolved.plan
         private = enter_if_chosen(plan, resolved.network, printer.warn)
@@ -317,7 +317,7 @@ class Supervisor(AbstractContextManager["Supervisor"]):
         raise ValueError(f"there is no command {command!r}; there are: status, fault, heal, down")
 
     @cached_property
-    def _hop_map(self) -> "LiveHopMap":
+    def _hop_map(self) -> LiveHopMap:
         from swarmproof.report.pages.hop_map import LiveHopMap  # the pages would delay the start of every run
 
         return LiveHopMap()

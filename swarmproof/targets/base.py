@@ -202,7 +202,7 @@ class Target(ABC):
         """The capabilities that faults can require of it: those of its [[target]] table, or else of its system."""
         return SYSTEMS[self.kind].capabilities if self.kind in SYSTEMS else {CLOCK}
 
-    def resolve(self, targets: "Mapping[str, Target]") -> None:  # noqa: B027  optional
+    def resolve(self, targets: Mapping[str, Target]) -> None:  # noqa: B027  optional
         """Replace references to `targets`. Called just before `start`, when its dependencies are ready."""
 
     def references(self) -> Mapping[str, str]:
@@ -225,7 +225,7 @@ class Target(ABC):
         return {}
 
     @property
-    def companions(self) -> "Sequence[Target]":
+    def companions(self) -> Sequence[Target]:
         """Helper targets, such as Redis Sentinels. They start after it, and faults select them only by name."""
         return ()
 
@@ -369,7 +369,7 @@ class Context(NamedTuple):
     runtime: Runtime | None = None  # None: local processes
     #: The targets as the process with this name must address them.
     seen_by: Callable[[str, Mapping[str, Referable]], Mapping[str, Referable]] = lambda name, targets: targets
-    hub: "Hub | None" = None  # set if each member gets a network namespace
+    hub: Hub | None = None  # set if each member gets a network namespace
     has_had_fault: Callable[[], bool] = lambda: False  # whether a fault has begun in this run
     load_can_wait: Callable[[], bool] = lambda: False  # whether a load is running that lasts until the recovery
 
@@ -377,7 +377,7 @@ class Context(NamedTuple):
         """The address at which this member must listen."""
         return LOOPBACK if self.hub is None else self.hub.add(name)
 
-    def beside(self, name: str) -> "Context":
+    def beside(self, name: str) -> Context:
         """The context whose nodes share the network of this member."""
         if self.hub is None:
             return self

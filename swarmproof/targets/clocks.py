@@ -80,7 +80,7 @@ class NodeClock:
         return CURRENT.size + setting * SETTING.size
 
 
-def give_clocks(members: "Sequence[Member]", wanted: bool, guard: Guard) -> None:
+def give_clocks(members: Sequence[Member], wanted: bool, guard: Guard) -> None:
     """Let each have a clock of its own from its next start on. Errors: TargetError."""
     for member in members if wanted else ():
         if member.clock is None:

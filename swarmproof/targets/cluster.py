@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence, Set
 from functools import cached_property
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
 from swarmproof.core.redaction.logs import are_logs_private
@@ -114,9 +114,6 @@ class ClusterMember(Member):
         return ""
 
 
-M = TypeVar("M", bound=ClusterMember)
-
-
 class ClusterTarget(Target):
     """A cluster on loopback. `ports`: the client ports to use; None means free ones."""
 
@@ -176,7 +173,7 @@ class ClusterTarget(Target):
         formats = SYSTEMS[self.kind].references if self.kind in SYSTEMS else {}
         return {"url": self.address, **found, **{name: text.format_map(found) for name, text in formats.items()}}
 
-    def _new_member(
+    def _new_member[M: ClusterMember](
         self, kind: type[M], node: int, port: int, peer_port: int, command: Sequence[str], **more: Any
     ) -> M:
         name = self._node_names()[node - 1]

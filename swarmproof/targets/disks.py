@@ -44,7 +44,7 @@ def refuse_without_disks(name: str) -> None:
         raise TargetNotStarted(f"cannot start {name} with disk fault injection: {why}")
 
 
-def put_on_disks(members: "Sequence[Member]", names: Names | None, guard: Guard) -> None:
+def put_on_disks(members: Sequence[Member], names: Names | None, guard: Guard) -> None:
     """Put the data of each on a disk of its own; without `names` only clear dead ones. Errors: TargetNotStarted."""
     for member in members:
         folder = member.data
@@ -62,11 +62,11 @@ def put_on_disks(members: "Sequence[Member]", names: Names | None, guard: Guard)
         _watch(member, member.disk)
 
 
-def _watch(member: "Member", disk: Disk) -> None:
+def _watch(member: Member, disk: Disk) -> None:
     """End the node when our file system fails, and report that failure as ours, not as a crash of the node."""
     report = member.process.on_death
 
-    def on_death(child: "Node", sentence: str) -> None:
+    def on_death(child: Node, sentence: str) -> None:
         if not disk.is_healthy() and member.disk is disk:
             _reported.add(disk)
             sentence = _failure(member)
@@ -85,7 +85,7 @@ def _watch(member: "Member", disk: Disk) -> None:
     threading.Thread(target=watch, name=f"disk-{member.name}", daemon=True).start()
 
 
-def _failure(member: "Member") -> str:
+def _failure(member: Member) -> str:
     return (
         f"the simulated disk at {member.data} is gone: swarmproof's own file system ended or stopped answering, "
         f"which is not a failure of {member.name}"
@@ -101,7 +101,7 @@ def is_dead(folder: Path) -> bool:
     return False
 
 
-def _mounted(member: "Member", disk: Disk) -> Disk:
+def _mounted(member: Member, disk: Disk) -> Disk:
     try:
         disk.mount()
     except DiskError as error:
@@ -132,7 +132,7 @@ def _mount_points() -> list[Path]:
     return [Path(re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), line.split()[1])) for line in lines]
 
 
-def settle_disks(members: "Sequence[Member]") -> None:
+def settle_disks(members: Sequence[Member]) -> None:
     """What they have written until now is durable, as with a store that has been there for long.
 
     Some never sync what they write only once: ZooKeeper without its first snapshot refuses to start.
@@ -156,24 +156,24 @@ def _sync_all(folder: Path) -> None:
                     os.close(handle)
 
 
-def check_disk(member: "Member") -> None:
+def check_disk(member: Member) -> None:
     """Errors: TargetNotStarted when its disk is gone: it must not write to what lies below."""
     if member.disk is not None and not member.disk.is_healthy():
         raise TargetNotStarted(f"cannot start {member.name}: {_failure(member)}")
 
 
-def is_disk_failure(member: "Member") -> bool:
+def is_disk_failure(member: Member) -> bool:
     """Whether the member's exit was reported as a failure of its simulated disk."""
     return member.disk is not None and member.disk in _reported
 
 
-def lost_disks(members: "Sequence[Member]") -> list[str]:
+def lost_disks(members: Sequence[Member]) -> list[str]:
     """A sentence for each whose file system has failed, unless `on_death` has reported that."""
     lost = [member for member in members if member.disk is not None and not member.disk.is_healthy()]
     return [_failure(member) for member in lost if member.disk not in _reported]
 
 
-def remove_disks(members: "Sequence[Member]") -> None:
+def remove_disks(members: Sequence[Member]) -> None:
     """Leave the data as plain files. Idempotent. Errors: TargetError, after all were tried."""
     problems = []
     for member in members:

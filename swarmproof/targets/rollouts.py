@@ -56,7 +56,7 @@ class Version:
         words = {"command": self.command, "env": self.env.values(), "migrate": chain(*self.migration)}
         return [(key, text) for key, texts in words.items() for text in texts]
 
-    def expanded(self, targets: Mapping[str, Referable]) -> "Version":
+    def expanded(self, targets: Mapping[str, Referable]) -> Version:
         """With its references replaced. Errors: TargetError."""
         return replace(
             self,
@@ -122,11 +122,11 @@ class Rollout(ABC):
 
 class ByRestart(Rollout):
     @abstractmethod
-    def runs_new(self, member: "Member") -> bool:
+    def runs_new(self, member: Member) -> bool:
         """Whether this member of the target has the new version's settings."""
 
     @abstractmethod
-    def install(self, member: "Member", *, is_new: bool) -> None:
+    def install(self, member: Member, *, is_new: bool) -> None:
         """Make every later start of a stopped member run the new version, or the one that it had before."""
 
 

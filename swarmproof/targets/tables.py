@@ -82,7 +82,7 @@ class TargetTableBase(BaseModel):
     def read_files(self, folder: Path) -> None:
         """Read `file_templates`, relative to the plan's folder. Errors: ValueError."""
 
-    def parts(self) -> "Sequence[TargetTableBase]":
+    def parts(self) -> Sequence[TargetTableBase]:
         """Further targets that its files define, such as the services of a compose file."""
         return ()
 
@@ -177,7 +177,7 @@ class TargetTableBase(BaseModel):
         """Whether the link proxy can carry the traffic between its nodes."""
         return PEER_LINKS in self.capabilities
 
-    def names_among(self, tables: "Sequence[TargetTableBase]") -> list[str]:
+    def names_among(self, tables: Sequence[TargetTableBase]) -> list[str]:
         """The names of its processes in a plan with these targets."""
         if self.cluster_size is None:
             return self.member_names
@@ -236,7 +236,7 @@ class ClusterTable(DataTable):
     """Extra arguments for each node's command line."""
 
     @model_validator(mode="after")
-    def _one_port_per_node(self) -> "ClusterTable":
+    def _one_port_per_node(self) -> ClusterTable:
         if self.ports is not None and len(self.ports) != self.nodes:
             raise ValueError(f"ports must hold {self.nodes} numbers, one per node, not {len(self.ports)}")
         if self.ports is not None and len(set(self.ports)) != self.nodes:

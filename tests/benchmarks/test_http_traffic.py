@@ -26,7 +26,7 @@ __main__.main()
 """
 
 
-def benchmark(output: Path, *arguments: str) -> "subprocess.CompletedProcess[str]":
+def benchmark(output: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     require("nginx")
     command = [sys.executable, *arguments, "--tools", "swarmproof", "--rounds", "1", "--json", str(output)]
     return subprocess.run(

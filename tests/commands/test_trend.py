@@ -13,7 +13,7 @@ from tests.support.processes import ROOT
 pytestmark = pytest.mark.further
 
 
-def trend(*paths: Path) -> "subprocess.CompletedProcess[str]":
+def trend(*paths: Path) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "swarmproof.commands.cli", "trend", *map(str, paths)]
     return subprocess.run(command, capture_output=True, text=True, cwd=ROOT, timeout=90, check=False)
 

@@ -129,7 +129,7 @@ def perform(name: str, path: Path) -> None:
 @pytest.fixture(scope="module")
 def performances(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[dict[str, "Future[None]"]]:
+) -> Iterator[dict[str, Future[None]]]:
     """The scenes that were asked for, two at a time: most of their time is waiting."""
     asked = [item.callspec.params["name"] for item in request.session.items if "performances" in item.fixturenames]
     able = [name for name in asked if all(shutil.which(program) for program in SCENES[name].needs)]
@@ -142,7 +142,7 @@ def performances(
 @pytest.mark.parametrize(
     "name", [name if name in BASIC_SCENES else pytest.param(name, marks=pytest.mark.extended) for name in SCENES]
 )
-def test_the_commands_of_a_scene_do_what_the_document_says(name: str, performances: dict[str, "Future[None]"]) -> None:
+def test_the_commands_of_a_scene_do_what_the_document_says(name: str, performances: dict[str, Future[None]]) -> None:
     for program in SCENES[name].needs:
         require(program)
     performances[name].result()

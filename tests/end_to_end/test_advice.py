@@ -43,7 +43,7 @@ class Trial:
     seconds: int = 8
     rate: str = "100/s"
 
-    def followed(self) -> "Trial":
+    def followed(self) -> Trial:
         settings, options = {**self.settings, **self.then_settings}, {**self.options, **self.then_options}
         # A valid run needs load after the last heal, which is late on a busy machine.
         seconds = 0 if self.faults else self.seconds

@@ -25,7 +25,7 @@ class Exchange:
     #: Whether Locust's HTTP client sent it.
     is_marked: bool = False
     #: The next one on its connection.
-    successor: "Exchange | None" = None
+    successor: Exchange | None = None
 
 
 class Capture:

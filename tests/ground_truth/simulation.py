@@ -138,7 +138,7 @@ class Simulation:
         self.used[key] = register
         return key
 
-    def _client(self, number: int) -> Generator[Ask, Any, None]:
+    def _client(self, number: int) -> Generator[Ask, Any]:
         counts = itertools.count(1)
         while True:
             register = self.workload in ("rw-register", "long-fork")

@@ -7,13 +7,11 @@ from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from locust.env import Environment
 
 from swarmproof.load.user import ProtocolUser
-
-U = TypeVar("U", bound=ProtocolUser)
 
 
 class Told:
@@ -31,7 +29,7 @@ class Told:
 
 
 @contextmanager
-def in_process(user_class: type[U], host: str, **options: Any) -> Iterator[tuple[U, Told]]:
+def in_process[U: ProtocolUser](user_class: type[U], host: str, **options: Any) -> Iterator[tuple[U, Told]]:
     """A user of this class with these options; its connection is closed afterwards."""
     own = type(user_class.__name__, (user_class,), {"abstract": False, "tasks": [lambda _: None]})
     environment = Environment(user_classes=[own], host=host, parsed_options=Namespace(**options))

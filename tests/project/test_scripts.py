@@ -12,7 +12,7 @@ from tests.support.processes import ROOT
 REPORTS = ROOT / "test-reports"
 
 
-def run(script: str, *options: str) -> "subprocess.CompletedProcess[str]":
+def run(script: str, *options: str) -> subprocess.CompletedProcess[str]:
     command = [str(ROOT / "scripts" / script), *options]
     env = os.environ | {"TESTS": "tests/protocols/test_frames.py"}
     return subprocess.run(command, capture_output=True, text=True, timeout=880, check=False, env=env)

@@ -30,7 +30,7 @@ def environment(machine: str, plain_folder: Path | str, **more: str) -> dict[str
     return {"PYTHONPATH": path, "PLAIN_FOLDER": str(plain_folder), **more}
 
 
-def swarmproof(env: dict[str, str], *arguments: str | Path, cwd: Path = ROOT) -> "subprocess.CompletedProcess[str]":
+def swarmproof(env: dict[str, str], *arguments: str | Path, cwd: Path = ROOT) -> subprocess.CompletedProcess[str]:
     command = [*COMMAND, *arguments]
     return subprocess.run(
         command, env=os.environ | env, cwd=cwd, capture_output=True, text=True, timeout=120, check=False

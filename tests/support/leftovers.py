@@ -53,7 +53,7 @@ class Command(Process):
         return "\n".join(lines)
 
 
-def swarmproof(*arguments: str, directory: Path, timeout_s: float = 90.0) -> "subprocess.CompletedProcess[str]":
+def swarmproof(*arguments: str, directory: Path, timeout_s: float = 90.0) -> subprocess.CompletedProcess[str]:
     """Run a command to its end; asserts that it left no process behind."""
     mark = secrets.token_hex(8)
     done = subprocess.run(

@@ -21,7 +21,7 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Self, TypeVar
+from typing import IO, Self
 
 import psutil
 
@@ -36,10 +36,8 @@ CONDITION_DEADLINE_S = 60.0
 POLL_S = 0.01
 LOG_TAIL_LINES = 30
 
-T = TypeVar("T")
 
-
-def wait_until(
+def wait_until[T](
     condition: Callable[[], T], what: str, deadline_s: float = CONDITION_DEADLINE_S, poll_s: float = POLL_S
 ) -> T:
     """Poll `condition` until it is true and return its value; AssertionError saying `what` never came."""

@@ -28,7 +28,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from swarmproof import RunResult
 from swarmproof.records.run.faults import read_faults
@@ -51,7 +51,6 @@ CAP_S = 240.0
 POLL_S = 0.1
 LOOPBACK = "127.0.0.1"
 
-T = TypeVar("T")
 #: A script, a plan's file or name, or the tables of a plan. With None, Locust looks for its default script.
 Source = str | Path | dict[str, Any] | None
 
@@ -194,7 +193,7 @@ class RealRun(ExitStack):
         """Return the run's count of requests so far. Use it only if the server keeps no log."""
         return max((line["count"] for line in ProgressReader(self.directory).read_new()), default=0)
 
-    def wait_for(self, condition: Callable[[], T], what: str = "the evidence") -> T:
+    def wait_for[T](self, condition: Callable[[], T], what: str = "the evidence") -> T:
         """Return the condition's first true value. Fails at once if the command ends without one."""
 
         def unless_ended() -> T:

@@ -55,7 +55,7 @@ class EnvelopeClient(CallClient):
 
     request_type = "envelope"
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self.codec: Codec = options.value(parsed, "codec")
         self.layout = layout_of(user, parsed)

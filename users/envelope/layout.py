@@ -48,7 +48,7 @@ options.OPTIONS["exact_echo"] = {
 options.offer("byte_order", "frame_byte_order", "field_bytes", "exact_echo")
 
 
-def layout_of(user: "User", parsed_options: Any) -> Layout:
+def layout_of(user: User, parsed_options: Any) -> Layout:
     """Return the layout of a user or its class. Options override attributes. Raises LocalProtocolError."""
     header, frame = (
         parse_byte_order(options.value(parsed_options, name) or getattr(user, name, "big"))

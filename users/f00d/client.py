@@ -48,7 +48,7 @@ class F00DClient(CheckingClient):
     request_type = "f00d"
     timeout_option = "f00d_timeout"
 
-    def __init__(self, user: "F00DUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: F00DUser, endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self._ack: str = options.value(parsed, "ack")
         self._framed = self._ack == "framed"
@@ -85,7 +85,7 @@ class F00DClient(CheckingClient):
         """In a cluster, a command that one node may have applied is not sent to another."""
         return (ConnectFailed,) if (self.user_url or self._endpoint).nodes else RETRIED
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         lane = super().for_lane(user)
         if not self._reuses:
             lane.connection = lane.make_connection_to(self._endpoint)

@@ -28,7 +28,7 @@ LATENCY_BOUNDS_NS: Final = [round(bound_s * 1_000_000_000) for bound_s in LATENC
 
 
 #: Devices that have something to hand on.
-counting: "Final[set[DeviceMetrics]]" = set()
+counting: Final[set[DeviceMetrics]] = set()
 
 
 class _Registry(CollectorRegistry):

@@ -40,7 +40,7 @@ class Accounts:
         """The head of a streamed response has arrived. This runs in the event loop."""
         return None
 
-    def on_streaming(self, rpc: "BackgroundRpc") -> None:
+    def on_streaming(self, rpc: BackgroundRpc) -> None:
         """A stream that has a `life` is still open after its head."""
 
     def after_start(self) -> None:
@@ -145,10 +145,10 @@ class LoadAccounts(Accounts):
         life.expect_events()
         return life
 
-    def on_streaming(self, rpc: "BackgroundRpc") -> None:
+    def on_streaming(self, rpc: BackgroundRpc) -> None:
         self._recording.succeeded(rpc.method.path, rpc.intended_ns, rpc.call_ns or rpc.sent_ns, rpc.head_ns)
 
-    def _record_stream(self, rpc: "BackgroundRpc") -> None:
+    def _record_stream(self, rpc: BackgroundRpc) -> None:
         life, failure, recording = rpc.life, rpc.failure, self._recording
         has_failed = not (failure is None or rpc.is_expected or isinstance(failure, Cancelled))
         if life is None:

@@ -72,7 +72,7 @@ class Call(grpc.Call, grpc.Future):  # type: ignore[misc]
         if not self.add_callback(lambda: fn(self)):
             fn(self)
 
-    def exception(self, timeout: float | None = None) -> "RpcError | None":
+    def exception(self, timeout: float | None = None) -> RpcError | None:
         self.wait_for_end(timeout)
         if self.cancelled() and not self.rpc.server.is_abandoned:
             raise grpc.FutureCancelledError
@@ -147,7 +147,7 @@ class RunningCall(Call):
                 while not (rpc.is_done or is_reached()):
                     if not rpc.await_change(None if give_up_s is None else max(0.0, give_up_s - monotonic())):
                         raise grpc.FutureTimeoutError
-            except (grpc.FutureTimeoutError, gevent.Timeout):
+            except grpc.FutureTimeoutError, gevent.Timeout:
                 self._is_overdue = True
                 raise
             self._is_overdue = False

@@ -63,7 +63,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         request_serializer: Any = None,
         response_deserializer: Any = None,
         _registered_method: Any = 0,
-    ) -> "UnaryUnary":
+    ) -> UnaryUnary:
         return UnaryUnary(self, self._method(method, request_serializer, response_deserializer, False, False))
 
     def unary_stream(
@@ -72,7 +72,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         request_serializer: Any = None,
         response_deserializer: Any = None,
         _registered_method: Any = 0,
-    ) -> "UnaryStream":
+    ) -> UnaryStream:
         return UnaryStream(self, self._method(method, request_serializer, response_deserializer, False, True))
 
     def stream_unary(
@@ -81,7 +81,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         request_serializer: Any = None,
         response_deserializer: Any = None,
         _registered_method: Any = 0,
-    ) -> "StreamUnary":
+    ) -> StreamUnary:
         return StreamUnary(self, self._method(method, request_serializer, response_deserializer, True, False))
 
     def stream_stream(
@@ -90,7 +90,7 @@ class Channel(grpc.Channel):  # type: ignore[misc]
         request_serializer: Any = None,
         response_deserializer: Any = None,
         _registered_method: Any = 0,
-    ) -> "StreamStream":
+    ) -> StreamStream:
         return StreamStream(self, self._method(method, request_serializer, response_deserializer, True, True))
 
     def subscribe(self, *_: Any, **__: Any) -> None:

@@ -57,7 +57,7 @@ class Observer(Protocol):
     def on_request(self, message: bytes) -> None:
         """A message is about to be sent. This is its form before compression."""
 
-    def on_end(self, rpc: "Rpc") -> None:
+    def on_end(self, rpc: Rpc) -> None:
         """The call has its final `failure`, or none."""
 
 
@@ -88,7 +88,7 @@ class Rpc(Exchange):
         "waits_for_ready",
     )
 
-    def __init__(self, server: "Server", method: Method, block: bytes, body: bytes) -> None:
+    def __init__(self, server: Server, method: Method, block: bytes, body: bytes) -> None:
         self.server = server
         self.method = method
         self.block = block

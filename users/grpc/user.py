@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 options.offer("depth", "timeout", "tls_ca")
 
 
-def channel_class() -> "type[Channel]":
+def channel_class() -> type[Channel]:
     """Raises LocalProtocolError."""
     try:
         from swarmproof.users.grpc.channel import Channel
@@ -50,7 +50,7 @@ class GrpcClient(BaseClient):
 
     request_type = "grpc"
 
-    def __init__(self, user: "User", target: Host) -> None:
+    def __init__(self, user: User, target: Host) -> None:
         super().__init__(user, Endpoint(*target.addresses[0]))
         parsed, on_stray = user.environment.parsed_options, self.recording.stray
         self._server = server_of(
@@ -65,7 +65,7 @@ class GrpcClient(BaseClient):
         self._accounts = LoadAccounts(self)
         self.channel = channel_class()(self._server, self._accounts)
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         lane = super().for_lane(user)
         self._accounts.new_lanes.append(lane)
         return lane
@@ -112,7 +112,7 @@ class GrpcUser(ProtocolUser):
     max_message_bytes: ClassVar[int] = MAX_MESSAGE_BYTES
 
     @classmethod
-    def target(cls, environment: "Environment") -> Host:
+    def target(cls, environment: Environment) -> Host:
         """Return the parsed host. Raises LocalProtocolError if it is invalid, or gRPC's libraries are missing."""
         channel_class()
         return super().target(environment)

@@ -183,7 +183,7 @@ class HttpEngineConnection(StreamConnection):
             sock, tls = connect(self.endpoint, self.client.terms, timeout_s)
             self._start(sock, tls, self.client.make_protocol_session())
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         assert isinstance(session, HttpReader)
         self._reader = session

@@ -70,6 +70,6 @@ def names_status(expect: Any) -> bool:
 def _wrong_fields(fields: Mapping[str, Any], response: Any) -> Wrong | None:
     try:
         body = response.json()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return Wrong(PAYLOAD, "the body is not JSON")
     return wrong_fields(fields, body)

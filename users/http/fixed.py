@@ -4,8 +4,6 @@ class Visitor(FastHttpUser):
     engine_mix = {"/": 10, "/cart": 2, FixedRequest("POST", "/orders", json={"item": 7}, expect=201): 1}
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """What is written down of an HTTP request: Locust's row is (method, name), as for its own users."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final

@@ -42,9 +42,7 @@ class _Body(io.RawIOBase):
 
 
 class _Response(HTTPResponse):
-    def stream(
-        self, amt: int | None = _PIECE_BYTES, decode_content: bool | None = None
-    ) -> Generator[bytes, None, None]:
+    def stream(self, amt: int | None = _PIECE_BYTES, decode_content: bool | None = None) -> Generator[bytes]:
         """Yield the body as it arrives, like a chunked one. urllib3 would wait for `amt` bytes, or for the end."""
         body: Any = self._fp
         with self._error_catcher():

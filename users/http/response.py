@@ -135,7 +135,7 @@ class Response:
         return 0 if self.parsed_head is None else self.parsed_head.status
 
     @cached_property
-    def history(self) -> list["Response"]:
+    def history(self) -> list[Response]:
         """The redirect responses that led to this one, oldest first."""
         hops, first_body = self.earlier_hops
         responses = [Response.of(template, answer.head, answer.body, 0, 0) for template, answer in hops]

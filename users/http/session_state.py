@@ -40,7 +40,7 @@ class SessionState(Verbs):
 
     def __init__(
         self,
-        user: "FastHttpUser",
+        user: FastHttpUser,
         encoder: Encoder,
         pool: Pool,
         *,
@@ -138,7 +138,7 @@ class SessionState(Verbs):
             )
         return recording
 
-    def for_lane(self, user: "FastHttpUser") -> Self:
+    def for_lane(self, user: FastHttpUser) -> Self:
         """Return a copy of this session, sharing its connections and cookies, for another lane (`--depth`)."""
         lane = copy.copy(self)
         lane.user = user
@@ -152,7 +152,7 @@ class SessionState(Verbs):
             if not connection.is_open:
                 with self.pace.connecting():
                     connection.open(0.0, self._pool.terms.connection_timeout_s)
-        except (ConnectFailed, NotTaken):
+        except ConnectFailed, NotTaken:
             pass
         finally:
             self._home.give(connection)

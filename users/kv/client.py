@@ -149,7 +149,7 @@ class KvClient(BaseClient):
     #: Why a request to one given node last failed.
     last_error = ""
 
-    def __init__(self, user: "User", target: Host) -> None:
+    def __init__(self, user: User, target: Host) -> None:
         self.deadline_s: float = options.value(user.environment.parsed_options, "timeout")
         self.read_back: int = options.value(user.environment.parsed_options, "read_back")
         host, port = target.addresses[0]
@@ -170,7 +170,7 @@ class KvClient(BaseClient):
         self._acknowledged_by: Node | None = None  # its last write
         self._written: deque[str] = deque(maxlen=self.read_back)
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         lane = super().for_lane(user)
         lane._begin_session()
         return lane

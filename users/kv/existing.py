@@ -5,8 +5,6 @@
 Workers get the marks with the other options. Under a supervisor the process of the final reads cleans up.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -112,7 +110,7 @@ class Registration:
                 if started - {"command"} or (group, host.url) in found:
                     continue
                 keeper = user_class.housekeeper(environment, host, marks.setdefault(group, new_mark()))
-            except (LocalProtocolError, options.OptionMistake):  # its users report that
+            except LocalProtocolError, options.OptionMistake:  # its users report that
                 continue
             # A plan's command may be a tunnel or a pooler in front of an existing cluster.
             if keeper is None or (started and not keeper.can_remove):

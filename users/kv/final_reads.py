@@ -7,7 +7,7 @@ Elsewhere they are polled until they agree and show every acknowledged write. Bo
 from collections.abc import Callable, Sequence
 from contextvars import copy_context
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import gevent
 
@@ -37,8 +37,6 @@ REORDERED_S: Final = 2.0
 LOOK_AGAIN_S: Final = 0.1
 _KEYS_PER_LANE: Final = 100
 
-_R = TypeVar("_R", bound="Reader")
-
 
 def read_everything(client: KvClient, keys: Sequence[str], log: OperationLog) -> dict[str, Any]:
     """Read `keys` at all nodes at the same time; {"nodes": {"n1": answered, ...}, "refusing": [...]}."""
@@ -46,7 +44,7 @@ def read_everything(client: KvClient, keys: Sequence[str], log: OperationLog) ->
     return read_with(readers, keys, client.reading)
 
 
-def read_with(readers: Sequence["Reader"], keys: Sequence[str], reading: Reading | None = None) -> dict[str, Any]:
+def read_with(readers: Sequence[Reader], keys: Sequence[str], reading: Reading | None = None) -> dict[str, Any]:
     """The same, with a reader for each node. The full result is added to `reading`."""
     reading = reading or Reading()
     asked, is_replicated = wait_for_nodes(readers, reading)
@@ -60,7 +58,7 @@ def read_with(readers: Sequence["Reader"], keys: Sequence[str], reading: Reading
     }
 
 
-def wait_for_nodes(readers: Sequence[_R], reading: Reading) -> tuple[Sequence[_R], bool]:
+def wait_for_nodes[R: Reader](readers: Sequence[R], reading: Reading) -> tuple[Sequence[R], bool]:
     """The readers to use, and whether replication is known to be complete, except at the nodes in `reading.late`."""
     written = reading.written
     within_s = 0.0 if not written.reached else REFUSES_S if written.settled else BACK_WITHIN_S
@@ -72,7 +70,7 @@ def wait_for_nodes(readers: Sequence[_R], reading: Reading) -> tuple[Sequence[_R
     return [reader for reader in readers if not reader.refuses] or readers, is_replicated
 
 
-def record_result(readers: Sequence["Reader"], asked: Sequence["Reader"], count: int, reading: Reading) -> None:
+def record_result(readers: Sequence[Reader], asked: Sequence[Reader], count: int, reading: Reading) -> None:
     """Add to `reading` how many of `count` reads each node answered, and why not all."""
     reading.asked += count
     for reader in readers:
@@ -95,7 +93,7 @@ def catch_up_deadline(reading: Reading) -> float:
     return monotonic() + (reading.catch_up_s or CAUGHT_UP_WITHIN_S)
 
 
-def at_each(readers: Sequence[_R], call: Callable[[_R], Any]) -> list[Any]:
+def at_each[R: Reader](readers: Sequence[R], call: Callable[[R], Any]) -> list[Any]:
     """The results of `call` for all readers, run concurrently."""
     greenlets = [gevent.spawn(copy_context().run, call, reader) for reader in readers]  # for `advance`
     try:

@@ -4,8 +4,6 @@ Classes use the same data if their hosts have a node and the database in common 
 them. A class without write methods reads the data of another. `keyspace` in a class overrides both rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 

@@ -8,8 +8,6 @@ the run, so that a second run on the same cluster does not find values that its 
 append key that has grown long is left for the next *generation* (`a7.3`), so that reads stay cheap.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import random

@@ -63,7 +63,7 @@ class KvUser(ProtocolUser):
     #: See `Store.run_mark`.
     run_mark: str = ""
     #: While `read_written` runs: the user that does the final reads, whichever class's method asks for them.
-    _final_user: ClassVar["KvUser | None"] = None
+    _final_user: ClassVar[KvUser | None] = None
     _began_reading = False
 
     def configure(self, parsed_options: Any) -> None:
@@ -163,7 +163,7 @@ class KvUser(ProtocolUser):
         return ""
 
     @classmethod
-    def _reading_user(cls, environment: Environment) -> "KvUser":
+    def _reading_user(cls, environment: Environment) -> KvUser:
         """The user for final reads, started unless it has a `mistake`. Outside `read_written` it is a new one."""
         user = KvUser._final_user or cls(environment)
         if not (user.mistake or user._began_reading):

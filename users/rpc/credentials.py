@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from locust import User
 
 
-def read_credentials(user: "User", attribute: str) -> dict[str, Any]:
+def read_credentials(user: User, attribute: str) -> dict[str, Any]:
     """Return the dict from an attribute, property or method of the user, and hide its secrets. Raises TypeError."""
     declared = getattr(user, attribute)
     value = declared() if callable(declared) else declared

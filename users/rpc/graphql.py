@@ -57,7 +57,7 @@ class GraphQLClient(RpcClient):
     #: The id of this lane's latest subscription.
     _stream = ""
 
-    def __init__(self, user: "GraphQLWebSocketUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: GraphQLWebSocketUser, endpoint: Endpoint) -> None:
         if LEGACY_SUBPROTOCOL in endpoint.subprotocols:
             raise OptionMistake(
                 f"--subprotocols {LEGACY_SUBPROTOCOL} is the legacy protocol; leave it out to use {SUBPROTOCOL}"

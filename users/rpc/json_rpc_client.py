@@ -43,7 +43,7 @@ class JsonCallClient(MethodClient):
 
     __slots__ = ("_message", "_result_class", "has_fast_path")
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         is_batched = isinstance(self.connection, BatchedConnection)
         has_hooks = self._has_check or self.connector.has_leader_hint or Rehearsal.journal is not None
@@ -79,7 +79,7 @@ class JsonCallClient(MethodClient):
         ):
             try:
                 request_id, text = self._encode_call(connection.next_id(), method, params)
-            except (TypeError, ValueError, LocalProtocolError):
+            except TypeError, ValueError, LocalProtocolError:
                 pass  # the general path converts these params, or records the error
         if text is None:
             return MethodClient.call(
@@ -131,7 +131,7 @@ class JsonRpcClient(JsonCallClient):
 
     request_type = "jsonrpc"
 
-    def __init__(self, user: "JsonRpcUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: JsonRpcUser, endpoint: Endpoint) -> None:
         if user.framing not in _FRAMINGS:
             raise OptionMistake(f"framing must be {' or '.join(map(repr, _FRAMINGS))}, not {user.framing!r}")
         super().__init__(user, endpoint)
@@ -181,6 +181,6 @@ class JsonRpcSession(WebSocketRpcSession):
                 reply = _new_tuple(ReceivedReply, (request_id, message["result"]))
                 reply.received_message = text
                 return reply
-        except (ValueError, LookupError, TypeError, RecursionError):
+        except ValueError, LookupError, TypeError, RecursionError:
             pass
         return None

@@ -58,7 +58,7 @@ class SocketIOClient(RpcClient):
 
     request_type = "socketio"
 
-    def __init__(self, user: "SocketIOUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: SocketIOUser, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         self._namespaces()
 

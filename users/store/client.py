@@ -54,7 +54,7 @@ class StoreClient(FurtherClient):
     names_tombstones = False
     tells_what_cas_saw = False
 
-    def __init__(self, user: "User", target: Host, access: Access) -> None:
+    def __init__(self, user: User, target: Host, access: Access) -> None:
         super().__init__(user, target)
         self._access = access
         self._connections = self._new_connections()
@@ -73,7 +73,7 @@ class StoreClient(FurtherClient):
     def _new_connections(self) -> Connections:
         return Connections(self.user, self.cluster, self._access, self._on_connect)
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         lane = super().for_lane(user)
         lane._connections = lane._new_connections()
         self._lanes.append(lane)

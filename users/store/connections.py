@@ -64,7 +64,7 @@ class Connections:
     """Opened when they are needed. `on_connect(started_ns, ended_ns, None)` hears of each."""
 
     def __init__(
-        self, user: "StoreBaseUser", cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
+        self, user: StoreBaseUser, cluster: Cluster, access: Access, on_connect: Callable[[int, int, None], None]
     ) -> None:
         self._user = user
         self._cluster = cluster

@@ -67,7 +67,7 @@ class WebSocketEchoClient(Client):
 
     request_type = "websocket"
 
-    def __init__(self, user: "WebSocketEchoUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: WebSocketEchoUser, endpoint: Endpoint) -> None:
         self._size_bytes: int = user.payload_bytes(user.environment.parsed_options)
         self.has_ids = self._size_bytes >= TEXT_ID_CHARS
         self._filler = "".join(random.choices(_FILLER, k=_FILLER_POOL_CHARS))

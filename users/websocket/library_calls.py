@@ -7,7 +7,7 @@ import functools
 from collections import deque
 from collections.abc import Callable
 from time import monotonic_ns
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
 
 from greenlet import getcurrent
 
@@ -18,10 +18,8 @@ from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Deliv
 #: Of a block with more messages, the oldest stay without a reply.
 _MAX_CALLS: Final = 1_024
 
-_Method = TypeVar("_Method", bound=Callable[..., Any])
 
-
-def stated(method: _Method) -> _Method:
+def stated[Method: Callable[..., Any]](method: Method) -> Method:
     """Keep a ledger from also counting the traffic and the `request` events of this method."""
 
     @functools.wraps(method)
@@ -30,7 +28,7 @@ def stated(method: _Method) -> _Method:
             return method(*arguments, **named)
         return observer.stating(method, *arguments, **named)
 
-    return cast(_Method, stating)
+    return cast(Method, stating)
 
 
 class _Call(NamedTuple):

@@ -81,7 +81,7 @@ class MessagesSession(WebSocketSession):
     reply_matcher = "reply_to"
 
     def __init__(
-        self, endpoint: Endpoint, user: "WebSocketMessagesUser", on_own: "Callable[[Any, int], None] | None" = None
+        self, endpoint: Endpoint, user: WebSocketMessagesUser, on_own: Callable[[Any, int], None] | None = None
     ) -> None:
         super().__init__(endpoint)
         self._user = user
@@ -134,7 +134,7 @@ class WebSocketMessagesClient(CallClient):
     request_type = "websocket"
     ids = json_request_ids
 
-    def __init__(self, user: "WebSocketMessagesUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: WebSocketMessagesUser, endpoint: Endpoint) -> None:
         if needs_small_ids(user):
             self.ids = SmallIds()  # type: ignore[misc]
         super().__init__(user, endpoint)

@@ -42,7 +42,7 @@ class Counts(NamedTuple):
     text: int
     binary: int
 
-    def since(self, earlier: "Counts") -> "Counts":
+    def since(self, earlier: Counts) -> Counts:
         return Counts(*(now - then for now, then in zip(self, earlier, strict=True)))
 
 
@@ -95,7 +95,7 @@ class WebSocketPerformanceClient(Client):
 
     request_type = "websocket"
 
-    def __init__(self, user: "WebSocketPerformanceUser", endpoint: Endpoint) -> None:
+    def __init__(self, user: WebSocketPerformanceUser, endpoint: Endpoint) -> None:
         parsed = user.environment.parsed_options
         self._is_alone: bool = options.value(parsed, "alone")
         size_bytes: int = user.payload_bytes(parsed)

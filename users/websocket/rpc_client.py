@@ -55,7 +55,7 @@ class WebSocketRpcClient(JsonCallClient):
     has_small_ids = False
     call_class = _SlowCall
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         self.dialect: Dialect = options.value(user.environment.parsed_options, "dialect")
         self.dialects_seen = DialectsSeen()
         # Such a subclass expects all calls to pass through `perform` and `is_right`.

@@ -144,7 +144,7 @@ class WebSocketRpcFastPath(FastPath):
                         break
                 count += 1
                 end = found[1]
-        except (ValueError, KeyError, TypeError, RemoteProtocolError):
+        except ValueError, KeyError, TypeError, RemoteProtocolError:
             pass  # the session says what is wrong
         due = self._due[fd]
         if due and data[start:end] not in due:  # correct, but written differently: predicting is wasted on this server
@@ -324,7 +324,7 @@ class WebSocketRpcEngineConnection(StreamConnection):
                     del pending[request.request_id]
                     good.append(request)
                     continue
-            except (ValueError, KeyError, TypeError, IndexError):
+            except ValueError, KeyError, TypeError, IndexError:
                 pass  # whatever it is, the session knows
             others.append(text)
         now_ns = self._now()

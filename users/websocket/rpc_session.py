@@ -37,7 +37,7 @@ class RpcSession(WebSocketRpcSession):
             if is_of_dialect and len(message) == 3 and type(request_id) is str:
                 reply = _new_tuple(RpcReply, (request_id, message["result"], None, is_jsonrpc))
                 return _new_tuple(RpcResult, (request_id, reply, None, text.decode()))
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             pass
         return None
 

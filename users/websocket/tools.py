@@ -70,7 +70,7 @@ class WebSocketToolsClient(CallClient):
 
     request_type = "tools"
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         self._token = read_token(options.value(user.environment.parsed_options, "token_file"))
         self.session_id = f"user-{random.getrandbits(64):016x}"
         super().__init__(user, endpoint)

@@ -58,7 +58,7 @@ def _profile_in(nodes: list[ast.AST]) -> LoadProfile:
             classes.append(DeclaredClass(name=user.name, load=_arguments(loads[0], constants) if loads else {}))
     try:
         return resolve(classes, LoadOptions())
-    except (LoadError, TypeError, ValueError):
+    except LoadError, TypeError, ValueError:
         return LoadProfile()
 
 

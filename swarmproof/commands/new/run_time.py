@@ -45,7 +45,7 @@ def is_call_of(node: ast.AST, *names: str) -> TypeGuard[ast.Call]:
 def nodes_of(file: Path) -> list[ast.AST]:
     try:
         return list(ast.walk(ast.parse(file.read_bytes())))
-    except (OSError, SyntaxError, ValueError):
+    except OSError, SyntaxError, ValueError:
         return []
 
 

@@ -11,9 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Final
 
 IS_UNIX: bool = True
 #: The signal that ends a process at once, and the one that it gets when its terminal is closed.
@@ -28,7 +26,7 @@ _POLL_S: Final = 0.1
 # Processes, as their parent sees them.
 
 
-def start_group(command: Sequence[str], **options: Any) -> "subprocess.Popen[bytes]":
+def start_group(command: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
     """Start a detached process that leads a group of its descendants. End the group with KILL in any case."""
     return subprocess.Popen(command, **DETACHED, **options)
 
@@ -43,7 +41,7 @@ def signal_process(pid: int, number: int) -> None:
     os.kill(pid, number)
 
 
-def wait_for(process: "subprocess.Popen[bytes]", timeout_s: float | None = None) -> int:
+def wait_for(process: subprocess.Popen[bytes], timeout_s: float | None = None) -> int:
     """As `Popen.wait`. Ctrl-C interrupts it."""
     return process.wait(timeout_s)
 
@@ -135,7 +133,7 @@ def read_shared(descriptor: int, size_bytes: int, offset: int) -> bytes:
     return os.pread(descriptor, size_bytes, offset)
 
 
-def when_unused(operation: Callable[[], T]) -> T:
+def when_unused[T](operation: Callable[[], T]) -> T:
     """Replace or delete a file that another process may be reading, or read one that it may be replacing."""
     return operation()
 

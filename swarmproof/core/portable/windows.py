@@ -18,12 +18,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib import import_module
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from swarmproof.core.portable import kernel32
 from swarmproof.core.portable.kernel32 import call, checked, information
-
-T = TypeVar("T")
 
 # From the headers of Windows.
 _CREATE_SUSPENDED, _CREATE_NEW_PROCESS_GROUP, _CREATE_NO_WINDOW = 0x4, 0x200, 0x8000000
@@ -52,7 +50,7 @@ _POLL_S: Final = 0.1
 
 class _Group(NamedTuple):
     #: Its handle keeps the pid from being reused.
-    leader: "subprocess.Popen[bytes]"
+    leader: subprocess.Popen[bytes]
     job: int
     event: int
     handles: contextlib.ExitStack
@@ -82,7 +80,7 @@ def _attempts() -> Iterator[None]:
 # Processes, as their parent sees them.
 
 
-def _start(command: Sequence[str], limits: int, **options: Any) -> "subprocess.Popen[bytes]":
+def _start(command: Sequence[str], limits: int, **options: Any) -> subprocess.Popen[bytes]:
     # A process can write only to the console that it is attached to.
     shares_console = isinstance(output := options.get("stdout"), int) and output >= 0 and os.isatty(output)
     flags = _CREATE_NEW_PROCESS_GROUP if shares_console else DETACHED["creationflags"]
@@ -107,7 +105,7 @@ def _start(command: Sequence[str], limits: int, **options: Any) -> "subprocess.P
     return leader
 
 
-def start_group(command: Sequence[str], **options: Any) -> "subprocess.Popen[bytes]":
+def start_group(command: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
     return _start(command, _KILL_ON_JOB_CLOSE, **options)
 
 
@@ -143,7 +141,7 @@ def signal_process(pid: int, number: int) -> None:
         signal.raise_signal(number)
 
 
-def wait_for(process: "subprocess.Popen[bytes]", timeout_s: float | None = None) -> int:
+def wait_for(process: subprocess.Popen[bytes], timeout_s: float | None = None) -> int:
     while timeout_s is None:  # signal handlers run only between two waits
         with contextlib.suppress(subprocess.TimeoutExpired):
             return process.wait(_POLL_S)
@@ -249,7 +247,7 @@ def read_shared(descriptor: int, size_bytes: int, offset: int) -> bytes:
         return file.read(size_bytes)
 
 
-def when_unused(operation: Callable[[], T]) -> T:
+def when_unused[T](operation: Callable[[], T]) -> T:
     for _ in _attempts():
         with contextlib.suppress(PermissionError):
             return operation()

@@ -39,9 +39,7 @@ class Credentials:
         self.values = [value[:_MAX_VALUE_CHARS] for value in given]
 
     @classmethod
-    def of_request(
-        cls, urls: Iterable[str], headers: Iterable[tuple[str, str]], bodies: Iterable[Any]
-    ) -> "Credentials":
+    def of_request(cls, urls: Iterable[str], headers: Iterable[tuple[str, str]], bodies: Iterable[Any]) -> Credentials:
         """There are several URLs and bodies after redirects. A body is text, bytes or nested data."""
         values = [secret for name, value in headers for secret in secrets_in_header(name, value)]
         for url in urls:

@@ -4,7 +4,7 @@ import json
 import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from swarmproof.faults.options import Option, read_yes
 from swarmproof.records.periods import parse_duration_s, show_s
@@ -15,11 +15,9 @@ from swarmproof.targets.tables import environment
 #: Requests are counted by the second, so a shorter period might not show whether the new version works.
 MIN_ROLLBACK_AFTER_S: Final = 2.0
 
-T_co = TypeVar("T_co", covariant=True)
-
 
 @dataclass(frozen=True)
-class _PlanOption(Option[T_co]):
+class _PlanOption[T](Option[T]):
     """`encode` gives the text of a list or table, and `show` the form of a value in messages and records."""
 
     encode: Callable[[Any], str] | None = None

@@ -128,7 +128,7 @@ class Deployment:
         return bool(self.version.changes) and isinstance(self._rollout, ByRestart) and self._rollout.runs_new(member)
 
 
-def prepare_deploys(specs: Iterable["FaultSpec"], targets: Sequence[Target], commands: Commands) -> None:
+def prepare_deploys(specs: Iterable[FaultSpec], targets: Sequence[Target], commands: Commands) -> None:
     """Before the load, find the deploys that cannot work. `specs` are in the order of time. Errors: TargetError."""
     deployed: set[Target] = set()
     for spec in dict.fromkeys(specs):

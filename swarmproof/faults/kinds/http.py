@@ -27,7 +27,7 @@ class HttpEffect:
         self._counts = self._read()
 
     @staticmethod
-    def of(injection: Injection) -> "HttpEffect | None":
+    def of(injection: Injection) -> HttpEffect | None:
         return injection.memory.get(_KEY)
 
     def evidence(self) -> str | None:

@@ -64,7 +64,7 @@ class PacketEffect:
         self._leader = cluster.member_of(leader.node).name if cluster and (leader := cluster.leader()) else None
 
     @staticmethod
-    def of(injection: Injection) -> "PacketEffect | None":
+    def of(injection: Injection) -> PacketEffect | None:
         return injection.memory.get("packets")
 
     def apply(self) -> None:

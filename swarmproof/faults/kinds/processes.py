@@ -23,7 +23,7 @@ def read_signal(text: str) -> signal.Signals:
     name = f"SIG{text.upper().removeprefix('SIG')}"
     try:
         number = signal.Signals(int(text)) if text.isdecimal() else signal.Signals[name]
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise ValueError(f"{text!r} is not a signal such as HUP, INT, QUIT, TERM or USR1") from None
     if number in (signal.SIGSTOP, signal.SIGCONT):
         raise ValueError("use the fault `pause` to stop and continue a process")

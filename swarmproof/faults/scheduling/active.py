@@ -81,7 +81,7 @@ class ActiveFault:
         """Carry it out in a thread of its own. If no thread can be started, the record gets the error."""
         try:
             threading.Thread(target=self.run, name=f"fault-{self.record.id}", daemon=True).start()
-        except (RuntimeError, MemoryError):
+        except RuntimeError, MemoryError:
             self.record.error = OUT_OF_MEMORY
             self._write()
             self._say(f"{self.record.kind} {self.record.target}: not injected, {OUT_OF_MEMORY}")

@@ -255,7 +255,7 @@ class FaultEngine:
                 try:
                     thread.start()
                     self._waiting.append(thread)
-                except (RuntimeError, MemoryError):
+                except RuntimeError, MemoryError:
                     record.error = OUT_OF_MEMORY
                     self._write(record)
             else:

@@ -67,7 +67,7 @@ def _quickly(line: str) -> list[dict[Any, Any]] | None:
         if line.count("{") > 1:
             found = _with_maps(found)
         return [found if type(found) is dict else dict(zip(found[1::2], found[2::2], strict=True))]
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
 
 

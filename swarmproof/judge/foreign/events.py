@@ -121,7 +121,7 @@ def moment_ns(time: Any) -> int | None:
             moment = datetime.fromisoformat(time)
             since = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)) - datetime(1970, 1, 1, tzinfo=UTC)
             return ((since.days * 86_400 + since.seconds) * 1_000_000 + since.microseconds) * 1000
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         pass
     raise HistoryError(
         f"{time!r} is not a time: write whole nanoseconds, seconds with a point, or 2026-01-31T12:00:00.5"
@@ -249,7 +249,7 @@ def _has_same_steps(asked: Any, answer: Any) -> bool:
                 # Reads alone may be answered in any order.
                 keys = [{one[1] for one in steps} for steps in (asked, answer)]
                 return keys[0] == keys[1] and all(one[0] == "r" for one in (*asked, *answer))
-    except (TypeError, ValueError, LookupError):
+    except TypeError, ValueError, LookupError:
         return False
     return True
 

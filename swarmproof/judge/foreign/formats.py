@@ -112,7 +112,7 @@ def _first_of_json(text: str) -> dict[str, Any]:
     """The first map of a beginning, {} when there is none: whoever reads the file says what is wrong with it."""
     try:
         first, _ = json.JSONDecoder().raw_decode(text, text.index("{"))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return first if isinstance(first, dict) else {}
 
@@ -150,7 +150,7 @@ def _first_line(path: Path, wanted: Callable[[dict[str, Any]], bool]) -> dict[st
     try:
         with opened_as_utf8(path) as file:
             first: Any = next((line for line in JsonMaps(file) if type(line) is not dict or wanted(line)), {})
-    except (OSError, ValueError):
+    except OSError, ValueError:
         first = {}
     return first if type(first) is dict else {}
 

@@ -100,7 +100,7 @@ class Limit:
     #: Whether it applies to each user class whose server had no fault, and to no other request.
     is_without_faults: bool = False
     #: Once `stages.locate` has found it in a run. `operation` then has only the other parts of the selector.
-    stage: "StagePeriod | None" = None
+    stage: StagePeriod | None = None
 
     @property
     def statistic(self) -> Statistic:
@@ -207,7 +207,7 @@ class Result(NamedTuple):
     requests: tuple[str, ...] = ()
 
     @classmethod
-    def unknown(cls, limit: Limit, why: Message, measured: float | None = None) -> "Result":
+    def unknown(cls, limit: Limit, why: Message, measured: float | None = None) -> Result:
         return cls(measured, None, why.with_prefix(f"{limit.left} is unknown: "))
 
 

@@ -54,7 +54,7 @@ class Selector:
         parts = [f"{key}:{value}" for key, value in keyed if value]
         return ", ".join(filter(None, [*parts, EACH if self.is_each else self.name]))
 
-    def as_defined(self, tasks: Mapping[str, Iterable[str]]) -> "Selector":
+    def as_defined(self, tasks: Mapping[str, Iterable[str]]) -> Selector:
         """Return it with the script's spelling. `tasks` has the qualified names of each class's tasks."""
         known = set(tasks)
         for user_class in tasks if self.task else ():

@@ -48,7 +48,7 @@ class Ruling:
         return stored | {"sentence": self.sentence}
 
     @classmethod
-    def from_json(cls, values: dict[str, Any]) -> "Ruling":
+    def from_json(cls, values: dict[str, Any]) -> Ruling:
         """Errors: KeyError, TypeError or ValueError for what `to_json` did not write."""
         kind, subject, text, effect, why = (
             str(values[one]) for one in ("kind", "subject", "text", "effect", "explained_by")

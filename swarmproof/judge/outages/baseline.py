@@ -34,11 +34,11 @@ class Counts(NamedTuple):
         """The share of failures, from 0 to 1."""
         return self.failed / (self.ok + self.failed) if self.failed else 0.0
 
-    def plus(self, other: "Counts") -> "Counts":
+    def plus(self, other: Counts) -> Counts:
         """Return the counts of both together."""
         return Counts(self.ok + other.ok, self.failed + other.failed)
 
-    def minus(self, part: "Counts") -> "Counts":
+    def minus(self, part: Counts) -> Counts:
         """Return the rest. Counts of a period are estimates, so a part may exceed the whole."""
         return Counts(max(self.ok - part.ok, 0), max(self.failed - part.failed, 0))
 

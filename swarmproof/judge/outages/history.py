@@ -45,7 +45,7 @@ class UserHistory:
         self.types, self.rows = types, rows
 
     @classmethod
-    def read(cls, run: RunDirectory) -> "UserHistory":
+    def read(cls, run: RunDirectory) -> UserHistory:
         """Read a run's history, without the supervisor's probes and the final reads. Errors: HistoryError."""
         types: set[str] = set()
         operations = (one for one in read_operations(run) if not one.final and one.process not in OURS)
@@ -60,7 +60,7 @@ class UserHistory:
         """Whether the operations of this request name are in the history."""
         return name.partition(" ")[0] in self.types
 
-    def key_value_part(self) -> "UserHistory | None":
+    def key_value_part(self) -> UserHistory | None:
         """Return the key-value operations alone, or None if there are none."""
         chosen = self.rows["key"] != NO_KEY
         if not chosen.any():

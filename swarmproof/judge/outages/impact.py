@@ -69,7 +69,7 @@ _FIRST_S: Final = attrgetter("first_s")
 _KEPT_TIMELINES: Final = 16
 
 
-def find_outages(requests: Requests, faults: Iterable[FaultRecord], exact: UserHistory | None = None) -> "Outages":
+def find_outages(requests: Requests, faults: Iterable[FaultRecord], exact: UserHistory | None = None) -> Outages:
     """Return all outages of a run. Only runs of earlier releases need the users' history for `exact` times."""
     parts = [Outages(*part, exact) for part in divided(requests, faults)]
     return _JoinedOutages(requests, parts) if parts[1:] else parts[0]
@@ -109,11 +109,11 @@ class Outages:
         self.unplanned = [incident for incident in self.beside_faults if not incident.is_suspicion]
 
     @property
-    def parts(self) -> Sequence["Outages"]:
+    def parts(self) -> Sequence[Outages]:
         """The same for each part of the run that is `divided`."""
         return [self]
 
-    def part_with(self, found: Impact | Incident) -> "Outages":
+    def part_with(self, found: Impact | Incident) -> Outages:
         """Return the part in which an impact or an incident was found."""
         return self
 

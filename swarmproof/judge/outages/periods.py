@@ -97,7 +97,7 @@ class Incident:
         """How long it lasted at least."""
         return 0.0 if self.is_doubtful else max(self.proven_until_s - self.first_s, 0.0)
 
-    def with_stalls(self, stalls: Stalls) -> "Incident":
+    def with_stalls(self, stalls: Stalls) -> Incident:
         """Widen its bounds if a stall of the generator may have delayed the success before it, or its last sign."""
         begin_s, late_s = self.begin_s, stalls.lateness_s(self.last_s)
         if stalls.long(begin_s - GAP_S, begin_s):

@@ -66,7 +66,7 @@ class Requests:
         ):
             self._answered = []  # the users only listen, so their pushes show whether the server works
 
-    def of_classes(self, classes: Collection[str]) -> "Requests":
+    def of_classes(self, classes: Collection[str]) -> Requests:
         """Return the requests of these user classes."""
         latency = self.latency
         view = latency.restricted_to([source for source in latency.sources() if source[0] in classes])

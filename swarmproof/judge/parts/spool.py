@@ -5,14 +5,12 @@ import pickle
 import tempfile
 import weakref
 from collections.abc import Iterator
-from typing import IO, Generic, TypeVar
+from typing import IO
 
 from swarmproof.records.histories.operations import HistoryError
 
-Item = TypeVar("Item")
 
-
-class Spool(Generic[Item]):
+class Spool[Item]:
     """The file has no name, so it disappears however the process ends. Its errors are raised as HistoryError."""
 
     def __init__(self) -> None:

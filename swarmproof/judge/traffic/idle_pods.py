@@ -21,7 +21,7 @@ def why_some_are_idle(setting: str, users: float | None, pods: int) -> str:
 
 
 def doubts(
-    targets: "Sequence[TargetInfo]", impacts: "Sequence[Impact]", users: float | None, shared: Mapping[str, str]
+    targets: Sequence[TargetInfo], impacts: Sequence[Impact], users: float | None, shared: Mapping[str, str]
 ) -> Iterator[PossiblyIdle]:
     """One for each fault on only some pods of a workload or of a Service that the clients did not notice.
 
@@ -48,7 +48,7 @@ def doubts(
                 )
 
 
-def _had_effect(impact: "Impact", impacts: "Sequence[Impact]") -> bool:
+def _had_effect(impact: Impact, impacts: Sequence[Impact]) -> bool:
     """An outage during two faults may be that of either."""
     fault, others = impact.fault, [one.fault for one in impacts if one is not impact]
     return any(outage.periods for outage in impact.outages.values()) and not any(

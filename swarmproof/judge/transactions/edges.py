@@ -44,10 +44,10 @@ class Edges:
     target: Nodes
     kind: NDArray[np.int8]
 
-    def only(self, keep: NDArray[np.bool_]) -> "Edges":
+    def only(self, keep: NDArray[np.bool_]) -> Edges:
         return Edges(self.size, self.transactions, self.source[keep], self.target[keep], self.kind[keep])
 
-    def with_more(self, source: Ints, target: Ints, kind: int) -> "Edges":
+    def with_more(self, source: Ints, target: Ints, kind: int) -> Edges:
         return Edges(
             self.size,
             self.transactions,

@@ -64,7 +64,7 @@ class AnswerTimeout(ReplyTimeout):
 class LongExchange:
     """Sends one request with `answer=` or `stream=True`, and waits for it. `Client.perform` records it."""
 
-    def __init__(self, client: "CallClient", answer: Answer | None, *, is_stream: bool, has_reply: bool) -> None:
+    def __init__(self, client: CallClient, answer: Answer | None, *, is_stream: bool, has_reply: bool) -> None:
         if not isinstance(answer, Answer | None):
             raise TypeError("answer= must be a swarmproof.Answer, such as Answer('done', match={'ref': ref})")
         if not isinstance(is_stream, bool):

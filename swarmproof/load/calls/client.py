@@ -52,7 +52,7 @@ class CallClient(CheckingClient):
     has_streams = False
     _stream_call: _StreamCall | None = None
 
-    def __init__(self, user: "User", endpoint: Endpoint) -> None:
+    def __init__(self, user: User, endpoint: Endpoint) -> None:
         super().__init__(user, endpoint)
         allow_long_integers()
         self.recording.has_streams = self.has_streams
@@ -63,7 +63,7 @@ class CallClient(CheckingClient):
         #: Whether the user has `sent_at(payload)`, which times pushes.
         self.has_sent_at = False
 
-    def for_lane(self, user: "User") -> Self:
+    def for_lane(self, user: User) -> Self:
         lane = super().for_lane(user)
         lane.last_sent_ns = self.latest_request_ns
         self.inbox.lanes.append(lane)

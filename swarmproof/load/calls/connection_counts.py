@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 @bookkeeping
-def count_connection(user: "User", session: Session) -> None:
+def count_connection(user: User, session: Session) -> None:
     """Count a connection that is ready for the user's tasks, and later its end. Lanes may report the same one."""
     if session.on_end is None and (class_name := _class_in_load(user)):
         account = _account(class_name)
@@ -30,7 +30,7 @@ def count_connection(user: "User", session: Session) -> None:
             _count_end(class_name, session)
 
 
-def note_expected_pushes(user: "User") -> None:
+def note_expected_pushes(user: User) -> None:
     """Note that the script waits for pushes, or has subscribed to some."""
     try:
         if class_name := _class_in_load(user):
@@ -52,7 +52,7 @@ def _count_end(class_name: str, session: Session) -> None:
         account.count_drop(DropCause(session.close_code, reason and servers_words(reason, OTHER_REASONS)), second)
 
 
-def _class_in_load(user: "User") -> str:
+def _class_in_load(user: User) -> str:
     """Return "" for a user that Locust did not start, such as that of a ledger's reader."""
     life = life_of(getattr(user, "greenlet", None))
     return life.class_name if life else ""

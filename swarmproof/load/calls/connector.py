@@ -65,7 +65,7 @@ class Connector:
         "start_requests",
     )
 
-    def __init__(self, client: "Client") -> None:
+    def __init__(self, client: Client) -> None:
         self._client = client
         self._opener = Opener()
         self.has_on_connect = defines(client.user.__class__, "on_connect")

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def outcome_of(
-    client: "Client", name: str, request: Any, sent_ns: int, failure: BaseException | None, *, reply: Any = None
+    client: Client, name: str, request: Any, sent_ns: int, failure: BaseException | None, *, reply: Any = None
 ) -> CallOutcome:
     """`reply` is None if none came, and `failure` if the request ended as it should."""
     delivery, answer, code, decision = Delivery.ANSWERED, None, None, None

@@ -31,7 +31,7 @@ FLOOD_BYTES: Final = 16_384
 FLOOD_NS: Final = 2_000_000_000
 
 _latest_request_ns: Final = attrgetter("latest_request_ns")
-_INBOXES: Final["weakref.WeakSet[Inbox]"] = weakref.WeakSet()
+_INBOXES: Final[weakref.WeakSet[Inbox]] = weakref.WeakSet()
 _CLASSES_THAT_ITERATE: Final[set[type]] = set()
 
 
@@ -46,7 +46,7 @@ class Pushes:
     on_close: Callable[[], None] | None = None
 
     def __init__(
-        self, client: "CallClient", name: str | None, timeout_s: float | None, stream: Any = None, session: Any = None
+        self, client: CallClient, name: str | None, timeout_s: float | None, stream: Any = None, session: Any = None
     ) -> None:
         self._client, self._name, self._stream = client, name, stream
         self._deadline_ns = None if timeout_s is None else monotonic_ns() + int(timeout_s * 1e9)
@@ -159,7 +159,7 @@ class Inbox:
         "unread",
     )
 
-    def __init__(self, client: "CallClient") -> None:
+    def __init__(self, client: CallClient) -> None:
         self._client = client
         self._session: Any = None
         self._iterators: list[weakref.ref[Pushes]] = []

@@ -281,11 +281,11 @@ class BaseConnection:
         if opened.replies:
             self._dispatch(opened.replies)
 
-    def start_on(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def start_on(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         """Take over a socket that was connected elsewhere."""
         self._start(raw, tls, session)
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         """This socket is connected, and its session ready: requests may go."""
         if self.failover is not None:
             self.failover.on_connected(self.endpoint.address)
@@ -538,7 +538,7 @@ class BaseConnection:
         self._break(ConnectionLost("connection closed by the user"))
 
 
-def _half_close(sock: "_socket.socket") -> None:
+def _half_close(sock: _socket.socket) -> None:
     try:
         sock.shutdown(1)  # SHUT_WR: the server sees the end and closes, after what it still had to say
     except OSError:

@@ -26,7 +26,7 @@ class BatchedConnection(Connection):
         super()._reset()
         self._departures = departures_of_this_thread()
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         has_shortcut = type(session).read_single_reply is not Session.read_single_reply
         if has_shortcut and tls is None and not self.kernel_times:

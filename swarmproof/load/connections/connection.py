@@ -50,7 +50,7 @@ class Connection(BaseConnection):
 
     __slots__ = ("_chatter_bytes", "_error_source", "_partial_bytes", "_ping_timer", "_readable", "_timer", "_writable")
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         self._error_source = session.error_source
         self._chatter_bytes = self._partial_bytes = 0

@@ -35,7 +35,7 @@ class Failover:
 
     __slots__ = ("_choice", "_dialled_s", "_dialling", "_use_node", "_user", "address", "nodes")
 
-    def __init__(self, user: "User", nodes: Sequence[tuple[str, int]], use_node: Callable[[str], None]) -> None:
+    def __init__(self, user: User, nodes: Sequence[tuple[str, int]], use_node: Callable[[str], None]) -> None:
         self._user = user
         self.nodes = {format_address(*node): node for node in nodes}
         self._use_node = use_node
@@ -97,7 +97,7 @@ def _address_in(hint: str) -> str:
     return str(form.nodes[0]) if form else ""
 
 
-def _next_turn(user: "User") -> int:
+def _next_turn(user: User) -> int:
     """Number the users of a class. Each class and each worker begins at another node."""
     turns = _NODE_TURNS.get_or_create(user.environment, dict)
     first = len(turns) + getattr(user.environment.runner, "worker_index", 0)

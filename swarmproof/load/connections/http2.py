@@ -67,7 +67,7 @@ class Exchange(Http2Stream):
     __slots__ = ("connection", "deadline_ns", "sent_ns", "waiter")
 
     #: `Http2Connection.begin` sets these.
-    connection: "Http2Connection"
+    connection: Http2Connection
     sent_ns: int
     #: When it fails with ReplyTimeout; 0 for never. It may be moved to a later time.
     deadline_ns: int
@@ -164,7 +164,7 @@ class Http2Connection(Connection):
         self._ended_by = ""
         self._is_established: Event | None = Event()
 
-    def establish(self, sock: "_socket.socket", tls: TlsFilter | None, timeout_s: float) -> None:
+    def establish(self, sock: _socket.socket, tls: TlsFilter | None, timeout_s: float) -> None:
         """Exchange settings, so that no request goes to a server that cannot take it. Raises ConnectFailed."""
         established = self._is_established
         assert established is not None

@@ -7,12 +7,9 @@ rounds: each node is tried once without a pause, and the caller backs off only w
 import random
 from collections import deque
 from collections.abc import Sequence
-from typing import Generic, TypeVar
-
-Node = TypeVar("Node")
 
 
-class NodeChoice(Generic[Node]):
+class NodeChoice[Node]:
     """One user's rotation over distinct `nodes`. It begins at index `first` (modulo their number), or at random."""
 
     __slots__ = ("_failed", "_order")

@@ -46,7 +46,7 @@ _MAX_EARLY_MESSAGES: Final = 1_000
 class Opened(NamedTuple):
     """A connection whose opening is through, and replies that came with it already."""
 
-    sock: "_socket.socket"
+    sock: _socket.socket
     tls: TlsFilter | None
     replies: list[Any]
 

@@ -110,7 +110,7 @@ class SmallIds(IdSpace):
         return Origin(self._lanes, number) if number and 0 <= request_id <= self.mask else None
 
 
-def needs_small_ids(user: "User") -> bool:
+def needs_small_ids(user: User) -> bool:
     """Whether the user's `id_bits` rules out the default ids. Raises LocalProtocolError."""
     bits = getattr(user, "id_bits", JSON_BITS)
     if type(bits) is not int or not SMALL_BITS <= bits <= 64:

@@ -37,7 +37,7 @@ class Router:
             self._strays.streams = Streams(self._strays.number_of, as_push)
         return self._strays.streams
 
-    def route(self, connection: "BaseConnection", reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
+    def route(self, connection: BaseConnection, reply: Any, size_bytes: int = 0, follows_reply: bool = False) -> Any:
         """Remove and return the waiting request that a message answers, or deliver it elsewhere and return None.
 
         `follows_reply`: the same read has brought a reply whose caller has not run yet.

@@ -79,7 +79,7 @@ class Session:
     #: The server has ended the connection because of its rate limit or its capacity.
     is_overloaded: bool = False
     #: Called once, when the connection has ended.
-    on_end: "Callable[[Session], None] | None" = None
+    on_end: Callable[[Session], None] | None = None
 
     @property
     def error_source(self) -> Any:

@@ -139,7 +139,7 @@ class TlsFilter:
                 pieces.append(piece)
                 if not incoming.pending:
                     break
-        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+        except ssl.SSLWantReadError, ssl.SSLZeroReturnError:
             pass
         return b"".join(pieces)
 
@@ -157,7 +157,7 @@ class TlsFilter:
                 filled < limit and incoming.pending >= _SEALED_BYTES and (size := read(_RECORD_BYTES, space[filled:]))
             ):
                 filled += size
-        except (ssl.SSLWantReadError, ssl.SSLZeroReturnError):
+        except ssl.SSLWantReadError, ssl.SSLZeroReturnError:
             pass
         pending = incoming.pending
         may_wait = pending < _SEALED_BYTES and filled + pending < limit  # OpenSSL may hold most of a record itself
@@ -202,7 +202,7 @@ def dial(
         raise ConnectFailed(
             f"TLS handshake failed: {_TLS_REASONS.get(error.reason, error.reason) or 'closed'}"
         ) from None
-    except (socket.gaierror, UnicodeError):  # UnicodeError: a name that the resolver is not even asked for
+    except socket.gaierror, UnicodeError:  # UnicodeError: a name that the resolver is not even asked for
         raise ConnectFailed("the host's name cannot be resolved") from None
     except OSError as error:
         raise ConnectFailed(words_for(error)) from None
@@ -238,7 +238,7 @@ def _numeric_family(host: str) -> int | None:
     return None
 
 
-def raw_socket(sock: socket.socket) -> "_socket.socket":
+def raw_socket(sock: socket.socket) -> _socket.socket:
     """The same connection as the C socket without wrapper, non-blocking; `sock` is spent."""
     raw = _socket.socket(type=socket.SOCK_STREAM, proto=0, fileno=sock.detach())  # the kernel is asked for the rest
     raw.setblocking(False)

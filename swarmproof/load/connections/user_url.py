@@ -19,12 +19,12 @@ class UserUrl:
 
     __slots__ = ("_client", "nodes")
 
-    def __init__(self, client: "BaseClient", nodes: tuple[tuple[str, int], ...]) -> None:
+    def __init__(self, client: BaseClient, nodes: tuple[tuple[str, int], ...]) -> None:
         self._client = client
         #: The addresses of the latest URL, if it lists several.
         self.nodes = nodes
 
-    def apply(self, connection: "BaseConnection") -> None:
+    def apply(self, connection: BaseConnection) -> None:
         """Prepare the next attempt to connect. Raises ConnectFailed for an invalid URL."""
         client = self._client
         try:

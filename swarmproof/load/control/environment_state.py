@@ -1,7 +1,5 @@
 """The state on Locust's environment that several packages share. Importing it does not import Locust."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 

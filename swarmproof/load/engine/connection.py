@@ -232,7 +232,7 @@ class EngineConnection(BaseConnection):
         with dialling:
             super()._dial(timeout_s)
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         if self.failover is not None:  # requests are counted by node, and these are the previous node's
             self.slots.fail_lost_at_once()
             self._tallies.clear()

@@ -99,7 +99,7 @@ class Engine:
 
     def add(
         self,
-        connection: "EngineConnection",
+        connection: EngineConnection,
         fd: int,
         recv: Callable[[int], bytes] | None,
         *,
@@ -353,7 +353,7 @@ class Engine:
             self._take(connection, data)
 
     @staticmethod
-    def _take(connection: "EngineConnection", data: bytes) -> None:
+    def _take(connection: EngineConnection, data: bytes) -> None:
         if data:
             out = connection.receive(data)
             if out:
@@ -361,7 +361,7 @@ class Engine:
         else:
             connection.on_eof()
 
-    def _take_more(self, connection: "EngineConnection", data: bytes) -> None:
+    def _take_more(self, connection: EngineConnection, data: bytes) -> None:
         """More has come than was due: with all that is behind it, it is for the connection to judge.
 
         All of it: a second acknowledgement that is read later would look like that of the next request.
@@ -398,7 +398,7 @@ class Engine:
             if self._sweeps_due and monotonic_ns() >= deadline_ns:
                 return
 
-    def _read_late(self, wire: "_Wire") -> None:
+    def _read_late(self, wire: _Wire) -> None:
         """After a pause of this process the reply may be here already, and is not overdue: the engine is."""
         recv, connection, _ = wire
         try:

@@ -46,7 +46,7 @@ class Slots:
         "ready",
     )
 
-    def __init__(self, connection: "EngineConnection", engine: Engine, depth: int, turns: Turns) -> None:
+    def __init__(self, connection: EngineConnection, engine: Engine, depth: int, turns: Turns) -> None:
         self._connection, self._engine, self._turns = connection, engine, turns
         self._breaker = connection.recording.breaker
         self._backing_off: set[Request] = set()

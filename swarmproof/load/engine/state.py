@@ -110,7 +110,7 @@ class Columns:
         """Nothing is under way there."""
         self.due[fd], self.sizes[fd] = b"", 0
 
-    def fast_path_of(self, kind: "type[FastPath]", *options: Any) -> Any:
+    def fast_path_of(self, kind: type[FastPath], *options: Any) -> Any:
         """The fast path of this kind with these options (hashable): one for all connections that share them."""
         found = self._known.get((kind, options))
         if found is None:

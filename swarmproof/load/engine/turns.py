@@ -29,28 +29,28 @@ class Turns(Protocol):
     #: Every freed slot may go at once, meant to go when it was freed: the connection need not ask.
     instant: bool
 
-    def first(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
+    def first(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         """As `freed`, for the slots of a user that begins: nobody thinks before the first request."""
 
-    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         """`slots` have become free at `now_ns`. The times at which the requests that may go now were meant to go."""
 
-    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
+    def stopped(self, connection: EngineConnection, unsent: int) -> None:
         """The user is stopped: its slots wait no longer, and `unsent` requests that might have gone did not."""
 
 
 class ClosedTurns:
     """Think times: `wait_time` as Locust has it, a function of the user that gives seconds."""
 
-    def __init__(self, engine: "Engine", think_s: Callable[[], float], instant: bool) -> None:
+    def __init__(self, engine: Engine, think_s: Callable[[], float], instant: bool) -> None:
         self.instant = instant
         self._engine = engine
         self._think_s = think_s
 
-    def first(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
+    def first(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         return [now_ns] * slots
 
-    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         if self.instant:
             return [now_ns] * slots
         at_once = []
@@ -63,14 +63,14 @@ class ClosedTurns:
                 self._engine.at(now_ns + think_ns, _Later(connection, now_ns + think_ns))
         return at_once
 
-    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
+    def stopped(self, connection: EngineConnection, unsent: int) -> None:
         pass  # whoever still thinks is not heard any more (`EngineConnection.go`)
 
 
 class _Later:
     __slots__ = ("_connection", "_due_ns")
 
-    def __init__(self, connection: "EngineConnection", due_ns: int) -> None:
+    def __init__(self, connection: EngineConnection, due_ns: int) -> None:
         self._connection = connection
         self._due_ns = due_ns
 
@@ -87,7 +87,7 @@ class OpenTurns:
         self._load = load
         self._waiting: dict[EngineConnection, set[Any]] = {}
 
-    def freed(self, connection: "EngineConnection", slots: int, now_ns: int) -> list[int]:
+    def freed(self, connection: EngineConnection, slots: int, now_ns: int) -> list[int]:
         due: list[int] = self._load.take(slots)
         waiting = self._waiting.setdefault(connection, set())
         for _ in range(slots - len(due)):
@@ -96,7 +96,7 @@ class OpenTurns:
 
     first = freed
 
-    def _stand_in_line(self, connection: "EngineConnection", waiting: set[Any]) -> None:
+    def _stand_in_line(self, connection: EngineConnection, waiting: set[Any]) -> None:
         def go(due_ns: int) -> None:
             waiting.discard(turn)
             connection.go([(due_ns, None)])
@@ -104,14 +104,14 @@ class OpenTurns:
         turn = self._load.when_due(go)
         waiting.add(turn)
 
-    def stopped(self, connection: "EngineConnection", unsent: int) -> None:
+    def stopped(self, connection: EngineConnection, unsent: int) -> None:
         for turn in self._waiting.pop(connection, ()):
             self._load.withdraw(turn)
         if unsent:
             self._load.give_back(unsent)
 
 
-def turns_of(engine: "Engine", user: "User") -> Turns:
+def turns_of(engine: Engine, user: User) -> Turns:
     """The open load of the user's run if it has one, or what its `wait_time` asks for."""
     load = ARRIVAL_QUEUE.get(user.environment)
     if load is not None:

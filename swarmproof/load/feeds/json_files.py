@@ -46,7 +46,7 @@ def _may_be_array(path: Path) -> bool:
     return path.suffix.lower() == ".json"
 
 
-def _items(cursor: "_Cursor") -> Iterator[tuple[int, bytes]]:
+def _items(cursor: _Cursor) -> Iterator[tuple[int, bytes]]:
     cursor.advance(1)
     number = 0
     while (first := cursor.peek()) != "]":

@@ -171,7 +171,7 @@ class Asker:
                     account.refused_rows[self._name.partition("#")[0]][int(began_s)] += 1
         return [] if place.value is None else [place.value]
 
-    def _wait(self, place: "AsyncResult[bytes | None]") -> None:
+    def _wait(self, place: AsyncResult[bytes | None]) -> None:
         if self._asked is None:
             self._ask()
         heard_s = monotonic()

@@ -1,7 +1,5 @@
 """The final reads, in Locust: after the load, every kind of `FinalReader` reads back what the users wrote."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

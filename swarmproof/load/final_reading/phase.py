@@ -5,8 +5,6 @@ Under a supervisor it waits before each step until the faults are healed; see `s
 A new process would lack the script's state and repeat its setup, which could delete the data.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import math

@@ -1,7 +1,5 @@
 """Recognizes `locust.main.main`, and changes its steps. Make the changes before it runs."""
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

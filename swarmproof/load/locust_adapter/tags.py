@@ -1,7 +1,5 @@
 """The tags of a locustfile's tasks."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any

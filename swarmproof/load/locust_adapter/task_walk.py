@@ -224,7 +224,7 @@ class TaskWalk:
                 execute(task)
                 self._returned.add((holder, task))
                 self._observer.note_return()
-        except (RescheduleTask, RescheduleTaskImmediately):
+        except RescheduleTask, RescheduleTaskImmediately:
             pass  # they differ only in the think time
         finally:
             self._entered.pop()

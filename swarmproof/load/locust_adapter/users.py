@@ -35,7 +35,7 @@ Sleep = Callable[[Any, float], None]
 class SpikeGroup(Group):  # type: ignore[misc]
     """The `group` of the users that a spike adds."""
 
-    instances: ClassVar[WeakSet["SpikeGroup"]] = WeakSet()
+    instances: ClassVar[WeakSet[SpikeGroup]] = WeakSet()
 
     def __init__(self) -> None:
         super().__init__()

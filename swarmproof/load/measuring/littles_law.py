@@ -3,8 +3,6 @@
 A shortfall is time lost in the generator: stock Locust with 1000 busy users shows 3 ms where the law gives 30.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.core.units import NS_PER_US

@@ -16,6 +16,6 @@ def throttled_s() -> float:
         try:
             words = path.read_text("ascii").split()
             return int(words[words.index(entry) + 1]) * unit_s
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
     return 0.0

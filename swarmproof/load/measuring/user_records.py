@@ -1,7 +1,5 @@
 """Writes the records of the users in this process, and measures its health. A master has no users and skips this."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace

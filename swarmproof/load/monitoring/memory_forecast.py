@@ -4,8 +4,6 @@ The need is estimated from the number of requests, the sizes of the history's fi
 so it costs the users and the workers nothing.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import Counter, deque

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Hashable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import gevent
 
@@ -19,7 +19,6 @@ from swarmproof.core.yielding import yielding_to
 
 logger = logging.getLogger("swarmproof.fleet")
 
-T = TypeVar("T")
 
 #: Slices are longer while the event loop is slow to come back, or a saturated generator would never finish a page.
 SLICE_S: Final = 0.001
@@ -88,7 +87,9 @@ class BackgroundResults:
     def __init__(self) -> None:
         self._results: dict[Hashable, _Result] = {}
 
-    def get(self, key: Hashable, inputs: object, compute: Callable[[], T], *, is_incremental: bool = False) -> T | None:
+    def get[T](
+        self, key: Hashable, inputs: object, compute: Callable[[], T], *, is_incremental: bool = False
+    ) -> T | None:
         """Return the latest result of `compute`, or None if there is none yet. It is renewed if `inputs` have changed.
 
         The longer it took, the later it is renewed, unless it `is_incremental` and so will be quick next time.

@@ -2,12 +2,10 @@
 
 import contextlib
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.report.json_values import mapping
-
-T = TypeVar("T")
 
 
 class RunFiles:
@@ -16,7 +14,7 @@ class RunFiles:
     def __init__(self) -> None:
         self._cache: dict[str, tuple[object, object]] = {}
 
-    def read(self, run: RunDirectory, pattern: str, read: Callable[[RunDirectory], T]) -> T:
+    def read[T](self, run: RunDirectory, pattern: str, read: Callable[[RunDirectory], T]) -> T:
         """`read(run)`, called again only when a file that matches `pattern` has changed."""
         stamp: list[object] = [run.path]
         for path in sorted(run.path.glob(pattern)):
@@ -31,5 +29,5 @@ class RunFiles:
         """Return the object in the JSON file `name`, or {} if the file is missing or incomplete."""
         try:
             return mapping(self.read(run, name, lambda run: run.read_json(name)))
-        except (RunDirectoryError, OSError):
+        except RunDirectoryError, OSError:
             return {}

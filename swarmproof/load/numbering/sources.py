@@ -45,7 +45,7 @@ class Counters:
         """Begin another test. The last answers remain, so that a late repetition takes no number from it."""
         self._next.clear()
 
-    def assign(self, counter: str, number: "AsyncResult[int]") -> None:
+    def assign(self, counter: str, number: AsyncResult[int]) -> None:
         number.set(self._take(counter, 1))
 
     def serve(self, master: MasterRunner) -> None:
@@ -76,12 +76,12 @@ class RemoteCounters:
         worker.register_message(NUMBERS, self._on_answer)
         receive_while_stopping(worker, NUMBERS, lambda: bool(self._asked))
 
-    def assign(self, counter: str, number: "AsyncResult[int]") -> None:
+    def assign(self, counter: str, number: AsyncResult[int]) -> None:
         """Set `number` when the master has answered."""
         self._queued[counter].append(number)
         self._ask()
 
-    def wait_for(self, number: "AsyncResult[int]") -> None:
+    def wait_for(self, number: AsyncResult[int]) -> None:
         """Return when `number` is set. If the test stops and the master is silent, this stops the user instead."""
         give_up_s = time() + GIVE_UP_S
         while True:

@@ -111,7 +111,7 @@ class BlockedUsers:
         for greenlet in list(self._waits):
             self._record(greenlet)
 
-    def _inspect(self, greenlet: Any, user: "User") -> None:
+    def _inspect(self, greenlet: Any, user: User) -> None:
         now_ns = self.users_seen_ns = time.monotonic_ns()
         state, running, sent_ns = greenlet_state(greenlet), greenlet, 0
         if slot := state.slot:

@@ -356,7 +356,7 @@ def _ns(value: Any, ns_per_unit: float) -> int | None:
         return int(value * ns_per_unit) if 0.0 <= value < math.inf else None
     try:
         is_time = math.isfinite(value) and value >= 0  # any number: numpy's, Decimal, Fraction
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return None
     return int(float(value) * ns_per_unit) if is_time else None
 

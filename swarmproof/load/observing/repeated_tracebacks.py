@@ -1,7 +1,5 @@
 """Lets each traceback reach the console once, and counts its repetitions. Log files and `--details` have them all."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Records what tells a script that gave up from one that had finished: when it quit, and the errors that it knew of."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

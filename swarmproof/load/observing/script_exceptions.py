@@ -76,7 +76,7 @@ class ScriptException:
     cause: tuple[TaskFailure, int] | None = None
 
     @classmethod
-    def of(cls, error: BaseException) -> "ScriptException":
+    def of(cls, error: BaseException) -> ScriptException:
         return cls(Place(isinstance(error, AssertionError), type(error).__name__, "", "", False), message_of(error))
 
     def add_to(self, evidence: Evidence) -> None:

@@ -105,7 +105,7 @@ class Breaker:
         self._reason = reason
         try:
             self._machine.call(_fail)
-        except (_CallFailed, pybreaker.CircuitBreakerError):
+        except _CallFailed, pybreaker.CircuitBreakerError:
             pass
 
     def cancelled(self, caller: object = None) -> None:

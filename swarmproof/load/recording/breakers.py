@@ -26,10 +26,10 @@ options.OPTIONS["breaker_reset"] = {
 }
 options.offer("breaker", "breaker_reset")
 
-_breakers: "dict[tuple[int, str], RecordedBreaker]" = {}
+_breakers: dict[tuple[int, str], RecordedBreaker] = {}
 
 
-def breaker_of(environment: Environment, address: str) -> "RecordedBreaker | None":
+def breaker_of(environment: Environment, address: str) -> RecordedBreaker | None:
     """The breaker of this process for `address`; None without `--breaker`."""
     parsed = environment.parsed_options
     if not own_option(parsed, "breaker", False):

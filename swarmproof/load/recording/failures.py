@@ -142,7 +142,7 @@ class ServerError(ServerRefused):
         return data if isinstance(data, dict) and "message" in data else {"message": self.message, "data": data}
 
     @classmethod
-    def of(cls, reply: ErrorReply) -> "ServerError":
+    def of(cls, reply: ErrorReply) -> ServerError:
         """Return the failure that a codec's message stands for."""
         return cls(reply.message, reply.code, reply.payload, is_refusal=isinstance(reply, Refusal))
 

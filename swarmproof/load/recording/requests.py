@@ -16,8 +16,6 @@ protocol also goes to the violation log, with ids and bytes that have no place i
 | a reply that no request waited for   | an error, no request      |                  | yes        |
 """
 
-from __future__ import annotations
-
 import copy
 import time
 from collections.abc import Callable, Iterable

@@ -71,7 +71,7 @@ class Traffic:
         if self.received:
             self.pushed, self.received = b"" if self.is_websocket else bytes(self.received), bytearray()
 
-    def take(self, *, is_connect: bool) -> "Traffic":
+    def take(self, *, is_connect: bool) -> Traffic:
         """A connection attempt is reported after the requests of `on_connect`, so its handshake is kept until then."""
         if is_connect:
             taken = Traffic(opening=self.opening, greeting=self.greeting)

@@ -30,7 +30,7 @@ class Logins:
             locations = [urlsplit(location) for hop in hops if (location := hop.headers.get("location"))]
             sets_cookie = bool(hops[0].headers.get("set-cookie"))
             asked = urlsplit(url)
-        except (AttributeError, TypeError, ValueError):  # no reply came, or the client is the script's
+        except AttributeError, TypeError, ValueError:  # no reply came, or the client is the script's
             return False
         asks_for_password = bool(_PASSWORD_FIELD.search(body))
         answers_form = self._was_asked_for_password and bool(response.history)

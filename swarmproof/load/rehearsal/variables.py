@@ -47,7 +47,7 @@ def values_at(error: BaseException) -> list[str]:
             if not (is_inner and name in frame.f_locals):
                 scope.pop(name, None)
         return list(dict.fromkeys(text for node in nodes for text in _describe(node, scope)))[:_MAX_VALUES]
-    except (SyntaxError, ValueError):  # the file has changed, or a number is too long to print
+    except SyntaxError, ValueError:  # the file has changed, or a number is too long to print
         return []
 
 

@@ -1,7 +1,5 @@
 """The base of the executors, each of which runs one group of the load profile in one process."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace

@@ -17,12 +17,12 @@ from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 class TaskSource(Protocol):
     """An executor that decides when tasks start."""
 
-    def next_task(self, gate: "Gate", is_begun: bool) -> bool:
+    def next_task(self, gate: Gate, is_begun: bool) -> bool:
         """Wait until the user may start a task, and set its lateness. Returns False if it was woken without one."""
 
-    def note_start(self, gate: "Gate") -> None: ...
+    def note_start(self, gate: Gate) -> None: ...
 
-    def note_end(self, gate: "Gate", is_cut_off: bool) -> None: ...
+    def note_end(self, gate: Gate, is_cut_off: bool) -> None: ...
 
 
 @dataclass(slots=True)

@@ -4,8 +4,6 @@ Counted tasks come from a stock that the coordinator fills. The process asks for
 few ticks. So a quick one never waits for the master, and one that slows down returns what the others can run sooner.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from functools import cached_property

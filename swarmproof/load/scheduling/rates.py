@@ -4,8 +4,6 @@ Work counts from the time at which its arrival was due. If all users are busy th
 time.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Sequence

@@ -1,12 +1,10 @@
 """The setups that the script has declared, and their values in this process."""
 
 from collections.abc import Callable
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load.setups.values import MAX_BYTES, NotPlain, decode, encode, hide_secrets
-
-T = TypeVar("T")
 
 
 class SetupError(RuntimeError):
@@ -28,7 +26,7 @@ class SetupCall(Protocol):
         """Return redacted lines with the error, its place in the script, and the request that led to it."""
 
 
-class Setup(Generic[T]):
+class Setup[T]:
     """What `@setup` makes of a function. `prepare` takes Locust's environment."""
 
     def __init__(self, name: str, prepare: Callable[[Any], SetupCall], *, has_clean_up: bool) -> None:

@@ -4,8 +4,6 @@ They are attached to each spawn job of a worker until it confirms them. So it ha
 it joins late or a message is lost. They are not among Locust's options, which the web UI shows and every job repeats.
 """
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Any, Final
 

@@ -56,7 +56,7 @@ class PlanContext(NamedTuple):
     target_options: Mapping[str, Sequence[str]] = {}
 
     @classmethod
-    def from_json(cls, fields: Sequence[Any]) -> "PlanContext":
+    def from_json(cls, fields: Sequence[Any]) -> PlanContext:
         """Restore a context from its JSON form, in which the ports of `links` have become strings."""
         addresses, has_end, links, *others = fields
         context = cls(addresses, has_end, {int(port): link for port, link in dict(links).items()}, *others)

@@ -1,7 +1,5 @@
 """What the supervisor's plan has decided, as state on Locust's environment. Importing it does not import Locust."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState

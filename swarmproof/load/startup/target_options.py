@@ -3,8 +3,6 @@
 The server's value is the option's default. Another one is refused, since it would make a healthy server look wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 

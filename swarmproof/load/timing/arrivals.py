@@ -98,7 +98,7 @@ class Schedule:
         self._kind = kind
         self._seed = seed
 
-    def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> "Schedule":
+    def with_spikes(self, spikes: Sequence[tuple[int, int, int]]) -> Schedule:
         """Multiply the rate, each time from an offset to another by a factor. Earlier arrivals do not change."""
         stages = self._stages
         for begin_ns, end_ns, factor in spikes:
@@ -122,7 +122,7 @@ class Schedule:
             number, place = number + 1, place - len(offsets)
         return None
 
-    def _drawn(self, number: int) -> tuple["np.random.Generator", int]:
+    def _drawn(self, number: int) -> tuple[np.random.Generator, int]:
         """Of a slot of Poisson arrivals: its source of chance, and how many there are."""
         random = np.random.default_rng((self._seed, number))
         return random, int(random.poisson(SLOT))

@@ -69,7 +69,7 @@ class Sleepers:
                 self._timer.set(self._heap[0][0])
 
 
-sleepers_of: "WeakKeyDictionary[Any, Sleepers]" = WeakKeyDictionary()
+sleepers_of: WeakKeyDictionary[Any, Sleepers] = WeakKeyDictionary()
 
 
 def sleep_until(due_ns: int) -> None:

@@ -40,7 +40,7 @@ _SHRINK_NS: Final = 200
 _GROW_NS: Final = 9 * _SHRINK_NS
 
 
-_awake: "set[DueTimer]" = set()
+_awake: set[DueTimer] = set()
 
 
 def somebody_is_awaited() -> bool:

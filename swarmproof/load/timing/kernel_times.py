@@ -44,7 +44,7 @@ class KernelTimes:
 
     __slots__ = ("_recvmsg", "came_ns", "unread_ns")
 
-    def __init__(self, raw: "_socket.socket") -> None:
+    def __init__(self, raw: _socket.socket) -> None:
         """Raises OSError where there is no such thing."""
         raw.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         self._recvmsg = raw.recvmsg
@@ -109,7 +109,7 @@ clocks = _Clocks()
 
 
 @bookkeeping
-def kernel_times(raw: "_socket.socket", wanted: bool) -> KernelTimes | None:
+def kernel_times(raw: _socket.socket, wanted: bool) -> KernelTimes | None:
     """Those of this connected socket, if they are wanted and to be had."""
     if not (wanted and HAS_TIMES):
         return None

@@ -4,8 +4,6 @@ A request is meant to be sent when its arrival is due. If all users are busy the
 it would for a person who came at that moment. `swarmproof.load.scheduling` provides the arrivals.
 """
 
-from __future__ import annotations
-
 import zlib
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final

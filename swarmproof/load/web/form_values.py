@@ -4,8 +4,6 @@ Locust fills its form from the command line whenever the page is loaded. The pos
 from the parsed options, because scripts and load shapes rewrite those.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 

@@ -1,7 +1,5 @@
 """A read-only view of the current run for the web UI. It only caches, so a page opened late misses nothing."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from dataclasses import dataclass

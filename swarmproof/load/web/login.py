@@ -4,8 +4,6 @@ The password is taken from the environment, SWARMPROOF_WEB_PASSWORD (and SWARMPR
 set): a command line can be read by everybody on the machine. A locustfile with a login of its own keeps it.
 """
 
-from __future__ import annotations
-
 import hmac
 import logging
 import os

@@ -3,8 +3,6 @@
 Locust itself lets `/swarm` set any parsed option, such as a file to write, and `/user` any attribute of a user class.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import re
@@ -97,7 +95,7 @@ def _check_start(web_ui: WebUI, script_options: frozenset[str]) -> None:
 def _check_user(web_ui: WebUI) -> None:
     try:
         settings = json.loads(request.data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         settings = None
     if not isinstance(settings, dict):
         raise Refused("the request is not a JSON object")

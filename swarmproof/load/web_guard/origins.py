@@ -50,7 +50,7 @@ class _Address(NamedTuple):
     port: int | None
 
     @classmethod
-    def parse(cls, text: str) -> "_Address":
+    def parse(cls, text: str) -> _Address:
         """From a URL or `name[:port]`. The name is "" if the text is malformed."""
         try:
             parts = urlsplit(text if "://" in text else f"//{text}")

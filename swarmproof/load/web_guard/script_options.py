@@ -118,7 +118,7 @@ class ScriptOptions:
             raise Refused(f"{name} names a file; give it on the command line")
         try:
             return parse(text)
-        except (ValueError, KeyError, OverflowError):
+        except ValueError, KeyError, OverflowError:
             raise Refused(f"{name} must be {expected}") from None
 
     def _why_refused(self, name: str, value: Any) -> str:

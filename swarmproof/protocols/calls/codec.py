@@ -37,7 +37,7 @@ def parse_json(data: bytes) -> Any:
     """Parse JSON with exact integers, and the NaN and lone surrogates that Python and JavaScript servers send."""
     try:
         return load_as_stdlib(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         try:
             return json.loads(data.decode(), parse_int=read_integer)
         except TooManyDigits:

@@ -13,14 +13,13 @@ No error code is a refusal by default: even "method not found" may come from a g
 import struct
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field
-from typing import Any, ClassVar, Final, NamedTuple, TypeVar
+from typing import Any, ClassVar, Final, NamedTuple
 
 #: What a codec raises on bytes that it does not expect. Anything else is a mistake in the codec itself.
 UNREADABLE: Final = (ValueError, LookupError, EOFError, struct.error)
 #: The `request_id` of a push, which equals that of no request.
 NO_REQUEST: Final = object()
 
-_Decoded = TypeVar("_Decoded")
 #: Twice as fast as the constructor of a named tuple.
 _new_tuple: Final[Any] = tuple.__new__
 
@@ -92,7 +91,7 @@ class StreamEnd(Push):
 Message = Reply | ErrorReply | Push
 
 
-def with_received(message: _Decoded, received: Any) -> _Decoded:
+def with_received[Decoded](message: Decoded, received: Any) -> Decoded:
     """Return a reply or an error that also has the whole message from which it was read. Others are unchanged."""
     kept: Any = _new_tuple(ReceivedReply, message) if type(message) is Reply else message
     if kept is not message or isinstance(message, ErrorReply):

@@ -417,7 +417,7 @@ class ClientProtocol:
     def _on_forbidden(self, *_: object) -> None:
         raise violation("PUSH_PROMISE although push is disabled, or CONTINUATION without HEADERS")
 
-    _HANDLERS: ClassVar[dict[int, Callable[["ClientProtocol", int, int, bytes], None]]] = {
+    _HANDLERS: ClassVar[dict[int, Callable[[ClientProtocol, int, int, bytes], None]]] = {
         frames.PRIORITY: _on_priority,
         frames.RST_STREAM: _on_reset,
         frames.SETTINGS: _on_settings,

@@ -93,7 +93,7 @@ class _HuffmanState(dict[int, tuple["_HuffmanState", bytes]]):
         self.bits = bits
         self.may_end = bits < 256 and not bits & (bits + 1)  # the padding is at most seven ones
 
-    def __missing__(self, byte: int) -> tuple["_HuffmanState", bytes]:
+    def __missing__(self, byte: int) -> tuple[_HuffmanState, bytes]:
         bits, text = self.bits, b""
         for shift in range(7, -1, -1):
             bits = bits << 1 | byte >> shift & 1

@@ -12,12 +12,12 @@ class Figures(NamedTuple):
     timed: int
 
     @classmethod
-    def of(cls, store: LatencyStore, operation: str | None = None, kind: str = RESPONSE) -> "Figures":
+    def of(cls, store: LatencyStore, operation: str | None = None, kind: str = RESPONSE) -> Figures:
         """Return those of one operation, or of all, in the whole run."""
         return cls(store.summary(operation, kind), store.histogram(operation, kind).total)
 
     @classmethod
-    def from_times(cls, name: str, outcomes: tuple[int, int, int, int], rate: float, times: Histogram) -> "Figures":
+    def from_times(cls, name: str, outcomes: tuple[int, int, int, int], rate: float, times: Histogram) -> Figures:
         """`outcomes` are the numbers that succeeded, failed, are unknown and were cancelled."""
         ok, failed, unknown, cancelled = outcomes
         count, timed = ok + failed + unknown, times.total

@@ -54,7 +54,7 @@ class Times:
         return self.succeeded.total + self.failed.total
 
     @classmethod
-    def sum_of(cls, parts: list["Times"]) -> "Times":
+    def sum_of(cls, parts: list[Times]) -> Times:
         return cls(merge([part.succeeded for part in parts]), merge([part.failed for part in parts]))
 
 
@@ -124,5 +124,5 @@ def read_split(run: RunDirectory) -> Split | None:
             {safe_line(name): {value: Times.sum_of(one) for value, one in row.items()} for name, row in parts.items()},
             {safe_line(route): int(count) for route, count in record.get("redirected", {}).items()},
         )
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return None

@@ -41,7 +41,7 @@ class SharedSecond(NamedTuple):
     sign: int
 
     @classmethod
-    def of(cls, boundary_s: float, first: int, before: Weights, after: Weights) -> "SharedSecond":
+    def of(cls, boundary_s: float, first: int, before: Weights, after: Weights) -> SharedSecond:
         """`first` is the first second of the later stage."""
         gap_s = boundary_s - first
         return cls(first, min(gap_s, 1), before, 1) if gap_s > 0 else cls(first - 1, min(-gap_s, 1), after, -1)
@@ -95,7 +95,7 @@ class StagePeriod:
     def widest_seconds(self) -> tuple[int, int]:
         return self.bounds[1] if self.bounds else self.seconds
 
-    def as_mere_period(self, blur_s: float) -> "StagePeriod":
+    def as_mere_period(self, blur_s: float) -> StagePeriod:
         """Return it for another class, whose requests before the first stage and after the last are not part of it."""
         earliest, first = seconds_around(self.span.begin_s, blur_s)
         stop, latest = seconds_around(self.span.end_s, blur_s)

@@ -82,7 +82,7 @@ class StageRow:
     #: The tasks that ended each second. None in other units, or if that was not recorded.
     ended: float | None = None
     #: The parts of a long ramp. They have its number, and their requests add up to its own.
-    parts: tuple["StageRow", ...] = ()
+    parts: tuple[StageRow, ...] = ()
 
     def schedule_fields(self) -> dict[str, Any]:
         """Return all but `figures`, under the names that the exports and `StageStats` share."""
@@ -184,7 +184,7 @@ class Schedule:
             self.steps = numbered(with_absences(self.steps, absent_classes(load, recorded)))
 
     @classmethod
-    def of(cls, group: LoadGroup, load: LoadInfo, latency: LatencyStore) -> "Schedule":
+    def of(cls, group: LoadGroup, load: LoadInfo, latency: LatencyStore) -> Schedule:
         store = latency.viewed.measured()
         parts = {name: store.of_class(name) for name in store.user_classes() if name in group.classes}
         return cls(group, load, store, parts, _reach_s(store))

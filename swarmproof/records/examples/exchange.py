@@ -103,7 +103,7 @@ def decoded(data: bytes, chars: int, charset: str = "utf-8-sig") -> str:
     start = data[: 4 * chars]
     try:
         return start.decode(charset, "replace")[:chars]
-    except (LookupError, ValueError, OSError):  # a process that is out of files cannot import the codec
+    except LookupError, ValueError, OSError:  # a process that is out of files cannot import the codec
         return start.decode(errors="replace")[:chars]
 
 

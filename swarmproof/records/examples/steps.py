@@ -151,6 +151,6 @@ def read_entry(line: str) -> Entry | None:
                 Request(**row | {"exchange": Exchange(**row["exchange"])}) for row in fields["requests"]
             ]
         entry: Entry = _KINDS[kind](**fields)
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         return None
     return entry

@@ -73,7 +73,7 @@ class Example:
         )
 
     @classmethod
-    def from_json(cls, record: Any) -> "Example":
+    def from_json(cls, record: Any) -> Example:
         """The texts are redacted again, since this process may know more secrets. Errors: ValueError."""
         EXAMPLES_FORMAT.check(record, "an example", ValueError)
         try:

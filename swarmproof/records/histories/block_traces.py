@@ -181,7 +181,7 @@ class BlockTrace(NamedTuple):
         return f"[[{','.join(rows)}]{ending}]"
 
     @classmethod
-    def unpack(cls, packed: str) -> "BlockTrace":
+    def unpack(cls, packed: str) -> BlockTrace:
         """Errors: HistoryError."""
         try:
             rows, *rest = json.loads(packed)

@@ -40,7 +40,7 @@ class Writer(NamedTuple):
         return [self.user_class, self.host.scheme, self.host.addresses, self.host.path, self.built_in]
 
     @classmethod
-    def from_json(cls, fields: Sequence[Any]) -> "Writer":
+    def from_json(cls, fields: Sequence[Any]) -> Writer:
         user_class, scheme, addresses, path, built_in = fields
         nodes = [(str(host), int(port)) for host, port in addresses]
         return cls(str(user_class), Host(str(scheme), nodes, str(path)), bool(built_in))
@@ -70,7 +70,7 @@ class Written:
         """These can be read at every node of their cluster, whichever nodes the users knew."""
         return self.writer is not None and self.writer.built_in and set(self.names) == {KEYS}
 
-    def overlap(self, other: "Written") -> set[str]:
+    def overlap(self, other: Written) -> set[str]:
         """The workloads in which both used the same name, or both used none."""
         both = self.names.keys() & other.names.keys()
         return {one for one in both if set(self.names[one] or [""]) & set(other.names[one] or [""])}
@@ -79,7 +79,7 @@ class Written:
         return {**vars(self), "writer": self.writer and self.writer.to_json()}
 
     @classmethod
-    def from_json(cls, fields: dict[str, Any]) -> "Written":
+    def from_json(cls, fields: dict[str, Any]) -> Written:
         return cls(**{**fields, "writer": fields["writer"] and Writer.from_json(fields["writer"])})
 
 

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, fields
 from itertools import pairwise
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import MAX_RATE_PER_S, AmbiguousStage, Stage, Stages, parse_stages
@@ -36,19 +36,17 @@ class LoadArgumentError(LoadError, TypeError):
 
 
 #: The latest `Load`s that the script has created. Each should belong to a user class.
-CREATED_LOADS: Final[deque["Load"]] = deque(maxlen=10_000)
+CREATED_LOADS: Final[deque[Load]] = deque(maxlen=10_000)
 #: The classes that have them. Locust may import a file twice, and the first classes must not vanish before the check.
 _OWNERS: Final[deque[type]] = deque(maxlen=CREATED_LOADS.maxlen)
 
-_Class = TypeVar("_Class", bound=type)
 
-
-def _checking_calls(cls: _Class) -> _Class:
+def _checking_calls[Class: type](cls: Class) -> Class:
     """Refuse wrong arguments with a LoadError, which `--dry-run` tells from other errors, and fill `CREATED_LOADS`."""
     initialize = vars(cls)["__init__"]
 
     @functools.wraps(initialize)
-    def checked(self: "Load", *unnamed: object, **arguments: object) -> None:
+    def checked(self: Load, *unnamed: object, **arguments: object) -> None:
         if unnamed:
             raise LoadArgumentError("the arguments of a Load need names, as in Load(users=10) or Load(rate=10)")
         _check_names(arguments)

@@ -77,12 +77,12 @@ class LoadGroup(JsonRecord):
     def user_stages(self) -> Stages:
         return _restored(self.users)
 
-    def moved_to(self, start_s: float) -> "LoadGroup":
+    def moved_to(self, start_s: float) -> LoadGroup:
         """Return it with another start."""
         end_s = None if self.end_s is None else start_s + (self.end_s - self.start_s)
         return self | LoadGroup(start_s=start_s, end_s=end_s)
 
-    def started_at(self, start_s: float) -> "LoadGroup":
+    def started_at(self, start_s: float) -> LoadGroup:
         """Return it as it is once its wait has ended."""
         return self.moved_to(start_s) | LoadGroup(is_waiting=False)
 
@@ -178,12 +178,12 @@ class LoadProfile(JsonRecord):
         ends = [None if group.is_waiting else group.end_s for group in self.groups]
         return None if None in ends else max(filter(None, ends), default=None)
 
-    def with_starts(self, starts_s: Mapping[str, float]) -> "LoadProfile":
+    def with_starts(self, starts_s: Mapping[str, float]) -> LoadProfile:
         """Return it with the actual starts of these waiting groups."""
         groups = [group.started_at(starts_s[group.name]) if group.name in starts_s else group for group in self.groups]
         return self | LoadProfile(groups=groups) if starts_s else self
 
-    def at_earliest(self) -> "LoadProfile":
+    def at_earliest(self) -> LoadProfile:
         """Return it as if no group had to wait longer than the stages show, for estimates before a run."""
         return self.with_starts({group.name: group.start_s for group in self.groups if group.is_waiting})
 

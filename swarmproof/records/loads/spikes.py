@@ -53,7 +53,7 @@ class _Step(NamedTuple):
     def requests_per_s(self, weights: Sequence[float]) -> float:
         return sum(weight * level for weight, level in zip(weights, self.levels, strict=True))
 
-    def is_back_at(self, earlier: "_Step") -> bool:
+    def is_back_at(self, earlier: _Step) -> bool:
         pairs = zip(earlier.levels, self.levels, strict=True)
         return self.is_level and all(_LOWEST * before <= now <= _HIGHEST * before for before, now in pairs)
 

@@ -137,5 +137,5 @@ def _parse(text: str, process: str, ours: Reading | None) -> BreakerChange | Non
             at_ns += shift_ns(theirs, ours)
         address, old, new, reason = (str(line[name]) for name in ("address", "from", "to", "reason"))
         return BreakerChange(at_ns, address, old, new, reason, int(line["refused"]), process)
-    except (ValueError, KeyError, TypeError, AttributeError, IndexError):
+    except ValueError, KeyError, TypeError, AttributeError, IndexError:
         return None

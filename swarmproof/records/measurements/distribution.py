@@ -63,14 +63,14 @@ class Distribution:
     sum: float = 0.0
 
     @classmethod
-    def of(cls, values: NDArray[np.float64]) -> "Distribution":
+    def of(cls, values: NDArray[np.float64]) -> Distribution:
         if not len(values):
             return cls()
         keys, counts = count_distinct(_keys_of(values))
         return cls(keys, counts, float(values.min()), float(values.max()), float(values.sum()))
 
     @classmethod
-    def merged(cls, parts: Iterable[Packed]) -> "Distribution":
+    def merged(cls, parts: Iterable[Packed]) -> Distribution:
         total = DistributionSum()
         for packed in parts:
             total.add(packed)
@@ -97,7 +97,7 @@ class Distribution:
             return {"mean": self.mean, "min": self.minimum, "max": self.maximum}[which]
         return self.percentile(which)
 
-    def above(self, limit: float) -> "Distribution":
+    def above(self, limit: float) -> Distribution:
         """Return the values above `limit`. If that is only a part, its minimum and sum are those of rounded values."""
         if self.minimum > limit:
             return self
@@ -108,7 +108,7 @@ class Distribution:
         values = np.clip([_value_of(key) for key in keys.tolist()], limit, self.maximum)
         return Distribution(keys, counts, float(values[0]), self.maximum, float(values @ counts))
 
-    def not_above(self, limit: float) -> "Distribution":
+    def not_above(self, limit: float) -> Distribution:
         """Return the values that `above` leaves out."""
         if not (higher := len(self.above(limit).keys)):
             return self

@@ -95,7 +95,7 @@ class Histogram:
     sum_us: int = 0
 
     @classmethod
-    def of(cls, values_us: Ints, weights: Ints | None = None) -> "Histogram":
+    def of(cls, values_us: Ints, weights: Ints | None = None) -> Histogram:
         """The histogram of these values (negative ones count as 0), each counted `weights` times if given."""
         if not len(values_us):
             return cls()
@@ -133,27 +133,27 @@ class Histogram:
         values = highest_equivalent_us(self.indices[positions])
         return [float(min(max(value, self.min_us), self.max_us)) for value in values.tolist()]
 
-    def above(self, limit_us: float) -> "Histogram":
+    def above(self, limit_us: float) -> Histogram:
         """The buckets whose values are all above the limit."""
         return self._with(np.where(lowest_equivalent_us(self.indices) > limit_us, self.counts, 0))
 
-    def not_above(self, limit_us: float) -> "Histogram":
+    def not_above(self, limit_us: float) -> Histogram:
         """The buckets that `above` leaves out."""
         values = lowest_equivalent_us(self.indices)
         kept = values <= limit_us
         return self if kept.all() else Histogram.of(values[kept], self.counts[kept])
 
-    def highest(self, count: int) -> "Histogram":
+    def highest(self, count: int) -> Histogram:
         """The `count` highest values."""
         higher = np.cumsum(self.counts[::-1])[::-1] - self.counts  # how many are above those of this bucket
         return self._with(np.clip(count - higher, 0, self.counts))
 
-    def lowered(self, by_us: int, floor_us: int) -> "Histogram":
+    def lowered(self, by_us: int, floor_us: int) -> Histogram:
         """Return the histogram in which each value is lower by `by_us`, but not pushed below `floor_us`."""
         values = np.minimum(highest_equivalent_us(self.indices), self.max_us)
         return Histogram.of(np.maximum(values - by_us, np.minimum(values, floor_us)), self.counts)
 
-    def _with(self, counts: Ints) -> "Histogram":
+    def _with(self, counts: Ints) -> Histogram:
         """The upper part of this one; its least value and its sum are then known to the bucket."""
         kept = counts > 0
         if not kept.any():
@@ -175,7 +175,7 @@ class Histogram:
         ]
 
     @classmethod
-    def unpack(cls, packed: Sequence[object]) -> "Histogram":
+    def unpack(cls, packed: Sequence[object]) -> Histogram:
         """The reverse of ``pack``. Errors: ValueError."""
         indices, counts, minimum, maximum, total = checked(packed)
         return cls(
@@ -285,7 +285,7 @@ class GrowingHistogram:
             self._min_us = min(self._min_us, value_us)
             self._max_us = max(self._max_us, value_us)
 
-    def copy(self) -> "GrowingHistogram":
+    def copy(self) -> GrowingHistogram:
         other = GrowingHistogram()
         other._counts = self._counts.copy()
         other._min_us, other._max_us, other._sum_us = self._min_us, self._max_us, self._sum_us

@@ -118,7 +118,7 @@ class LatencyRecorder:
         self._listener_names: set[str] = set()
 
     @property
-    def listeners(self) -> "LatencyRecorder":
+    def listeners(self) -> LatencyRecorder:
         """The recorder for the requests of listeners, which are not load."""
         if self._listeners is None:
             self._listeners = LatencyRecorder()
@@ -291,7 +291,7 @@ class _Sender:
         self.untimed: dict[str, Counter[int]] = defaultdict(Counter)
         self.refused: dict[str, Counter[int]] = defaultdict(Counter)
 
-    def second(self, operation: str, number: int) -> "Second":
+    def second(self, operation: str, number: int) -> Second:
         seconds = self.seconds[operation]
         return seconds.get(number) or seconds.setdefault(number, Second())
 

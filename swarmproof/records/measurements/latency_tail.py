@@ -35,7 +35,7 @@ class LatencyTail:
                 self._read(path)
             except OSError:  # such as too many open files
                 continue
-            except (msgpack.UnpackException, ValueError, TypeError, LookupError, AttributeError, OverflowError):
+            except msgpack.UnpackException, ValueError, TypeError, LookupError, AttributeError, OverflowError:
                 self._damaged.add(path)  # the judge reports it
 
     def _read(self, path: Path) -> None:

@@ -44,7 +44,7 @@ class Values:
     unfinished: int
 
     @classmethod
-    def merged(cls, parts: Sequence["Values"]) -> "Values":
+    def merged(cls, parts: Sequence[Values]) -> Values:
         return cls(
             Distribution.merged(one.complete.pack() for one in parts),
             Distribution.merged(one.incomplete.pack() for one in parts),
@@ -52,7 +52,7 @@ class Values:
             sum(one.unfinished for one in parts),
         )
 
-    def above(self, limit: float) -> "Values":
+    def above(self, limit: float) -> Values:
         """Return the longer times. The outcomes of the incomplete ones are not known."""
         return Values(self.complete.above(limit), self.incomplete.above(limit), 0, 0)
 
@@ -144,7 +144,7 @@ class MetricStore:
         first, end = self.extent or (second, second)
         self.extent = min(first, second), max(end, second + 1)
 
-    def excerpt(self, start_s: int, end_s: int) -> "MetricStore":
+    def excerpt(self, start_s: int, end_s: int) -> MetricStore:
         """Return the same names with only the values of these seconds."""
         part = MetricStore()
         part.dropped, part.incomplete = self.dropped, self.incomplete

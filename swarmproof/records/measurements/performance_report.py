@@ -120,7 +120,7 @@ class Samples:
         part.kept = _some(values, min(len(values), self._limit), self._numbers)
         self.merge(part)
 
-    def merge(self, other: "Samples") -> None:
+    def merge(self, other: Samples) -> None:
         """Add all that another one has seen. What is kept stays a fair choice of everything."""
         if not other.count:
             return
@@ -160,7 +160,7 @@ class Samples:
         }
 
     @classmethod
-    def from_message(cls, message: Any) -> "Samples":
+    def from_message(cls, message: Any) -> Samples:
         """The other way; whatever is no such message has no samples."""
         samples = cls()
         if not isinstance(message, dict) or not isinstance(message.get("count"), int):

@@ -26,7 +26,7 @@ class RefusedCalls:
         self._by_sender[sender][operation] += count
         self._pages.add(operation, second, ((0, count, 0, 0), NO_TIMES, NO_TIMES), sender)
 
-    def of_senders(self, senders: Iterable[str]) -> "RefusedCalls":
+    def of_senders(self, senders: Iterable[str]) -> RefusedCalls:
         """Return a view for reading, with only the calls of these user classes."""
         view, chosen = RefusedCalls(), self._by_sender.keys() & senders
         view._pages = self._pages.only((sender, name) for sender in chosen for name in self._by_sender[sender])

@@ -49,7 +49,7 @@ class Deploy:
     instances: list[InstanceRun] = field(default_factory=list)
 
     @classmethod
-    def from_json(cls, values: Any) -> "Deploy":
+    def from_json(cls, values: Any) -> Deploy:
         """Errors: TypeError or KeyError if it is damaged. Unknown keys are ignored."""
         return cls(
             _typed(values["service"], str),
@@ -103,7 +103,7 @@ class Deploy:
             return run.stop_ns is None or at_ns < run.stop_ns
         return run.to_ns is not None and at_ns > run.to_ns + _EXIT_SEEN_NS  # its successor has the same name
 
-    def end_ns(self, others: "Iterable[Deploy | None]", load_end_ns: int) -> int:
+    def end_ns(self, others: Iterable[Deploy | None], load_end_ns: int) -> int:
         """Until when its record describes the service: the next deploy's rollout, or the end of the load."""
         begin_ns = self.phases[0].from_ns if self.phases else load_end_ns
         later = (one.phase(ROLLOUT) for one in others if one and one is not self and one.service == self.service)

@@ -6,7 +6,7 @@ plugin that injected its faults. `BUILT_IN` answers for a record that has none.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 #: The kind of a period of higher load, whether a fault or the load's schedule has caused it.
 SPIKE: Final = "spike"
@@ -161,15 +161,13 @@ LATER_MARK: Final = replace(
 )
 _UNKNOWN_KIND: Final = FaultKind()
 
-_Declared = TypeVar("_Declared", FaultTraits, FaultWording)
-
 
 def kind_named(name: str) -> FaultKind:
     """Return what is known from a name alone: no traits and general words, unless the kind is built in."""
     return BUILT_IN.get(name, _UNKNOWN_KIND)
 
 
-def read_declared(stored: object, defaults: _Declared) -> _Declared | None:
+def read_declared[Declared: (FaultTraits, FaultWording)](stored: object, defaults: Declared) -> Declared | None:
     """Read a record's traits or wording; None if it has none. Errors: TypeError.
 
     Fields that it lacks keep their `defaults`, and those of a later release are ignored.

@@ -195,7 +195,7 @@ class FaultPeriod(NamedTuple):
     healed_ns: int | None
 
     @classmethod
-    def of(cls, fault: FaultRecord) -> "FaultPeriod":
+    def of(cls, fault: FaultRecord) -> FaultPeriod:
         title = f"{fault.kind} {fault.victims}"
         return cls(title, fault.requested_ns, fault.effect_ns or fault.requested_ns, fault.healed_ns)
 
@@ -227,7 +227,7 @@ class InjectedStatus(NamedTuple):
     to_ns: int | None
 
     @classmethod
-    def all_of(cls, faults: "list[FaultRecord]") -> "list[InjectedStatus]":
+    def all_of(cls, faults: list[FaultRecord]) -> list[InjectedStatus]:
         """Also of a fault without a recorded effect: it may have acted in its last moment."""
         return [
             cls(int(status), int(one.figures.get(HTTP_REPLACED) or 0), one.requested_ns, one.healed_ns)
@@ -290,7 +290,7 @@ def _record_in(line: str) -> FaultRecord | None:
         by_name = kind_named(record.kind)
         record.declared_traits = read_declared(record.declared_traits, by_name.traits)
         record.declared_wording = read_declared(record.declared_wording, by_name.wording)
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return None
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
     times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)

@@ -35,7 +35,7 @@ def read_leaders(run: RunDirectory) -> list[Leader]:
 def _leader_in(line: str) -> Leader | None:
     try:
         values: Any = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if not isinstance(values, dict):
         return None

@@ -54,7 +54,7 @@ class Observation:
     @classmethod
     def from_message(
         cls, kind: str, subject: str, message: Message, from_ns: int | None = None, to_ns: int | None = None
-    ) -> "Observation":
+    ) -> Observation:
         return cls(kind, subject, message.sentence, from_ns, to_ns, next_step=message.next_step, details=message.text)
 
     @property
@@ -101,7 +101,7 @@ def _parse(line: bytes) -> Observation | None:
         kind, subject, text = (values[name] for name in ("kind", "subject", "text"))
         from_ns, to_ns, count = (values[name] for name in ("from_ns", "to_ns", "count"))
         pod, next_step = values.get("pod", ""), values.get("next_step", "")
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return None
     has_texts = all(isinstance(one, str) for one in (kind, subject, text, pod, next_step))
     has_times = all(one is None or (type(one) is int and abs(one) < 2**63) for one in (from_ns, to_ns))

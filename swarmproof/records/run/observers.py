@@ -23,5 +23,5 @@ def write_link_ports(nodes_dir: Path, ports: Iterable[int]) -> None:
 def read_link_ports(nodes_dir: Path) -> set[int]:
     try:
         return set(map(int, (nodes_dir / _PORTS).read_text("ascii").split()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return set()

@@ -99,6 +99,6 @@ def read_totals(run: RunDirectory) -> list[dict[str, Any]]:
 def _object_in(text: bytes) -> dict[str, Any] | None:
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value if isinstance(value, dict) else None

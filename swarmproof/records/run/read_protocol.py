@@ -52,11 +52,11 @@ class ReadStatus:
         write_atomically(_status_file(run), json.dumps(vars(self)))
 
     @classmethod
-    def read(cls, run: RunDirectory) -> "ReadStatus | None":
+    def read(cls, run: RunDirectory) -> ReadStatus | None:
         """Return the status, or None if the test has not begun or has nothing to read."""
         try:
             return cls(**json.loads(system.when_unused(_status_file(run).read_bytes)))
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return None
 
 
@@ -108,7 +108,7 @@ def read_answers(task: Path, stores: Sequence[Written], problem: str) -> list[di
     """Return what `write_answers` has stored. If that is missing, every store gets an entry that names `problem`."""
     try:
         answers: list[dict[str, Any]] = json.loads(system.when_unused(task.with_suffix(ANSWER_SUFFIX).read_bytes))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return [failed(store, problem or "nothing was read") for store in stores]
     return answers
 

@@ -72,7 +72,7 @@ class Point(NamedTuple):
     cpu_percent: float
     memory_bytes: int
 
-    def merged(self, later: "Point") -> "Point":
+    def merged(self, later: Point) -> Point:
         """Keeps the peaks."""
         return Point(later.at_s, max(self.cpu_percent, later.cpu_percent), max(self.memory_bytes, later.memory_bytes))
 
@@ -153,7 +153,7 @@ class ResourceReader:
                     values = json.loads(line)
                     RESOURCES_FORMAT.check(values, self._path)
                     yield _parse(values)
-                except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+                except ValueError, TypeError, KeyError, AttributeError, RecursionError:
                     self.damaged_lines += 1
 
     def _add(self, sample: Sample, end_ns: int | None) -> None:

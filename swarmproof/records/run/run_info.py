@@ -426,7 +426,7 @@ class RunInfo(JsonRecord):
         """Return the stored values that two runs of one experiment should have in common, by key."""
         return {key: self._object.get(key) for key in ("name", "seed", "plan", "versions", "host")}
 
-    def only_final_reads(self) -> "RunInfo":
+    def only_final_reads(self) -> RunInfo:
         """Return a record with `final_reads` as it is stored, damaged or not, and nothing else."""
         return RunInfo.from_json({key: value for key, value in self._object.items() if key == "final_reads"})
 

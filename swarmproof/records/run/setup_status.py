@@ -25,10 +25,10 @@ class SetupStatus(NamedTuple):
         write_atomically(_file(run), json.dumps(self))
 
     @classmethod
-    def read(cls, run: RunDirectory) -> "SetupStatus":
+    def read(cls, run: RunDirectory) -> SetupStatus:
         try:
             return cls(*json.loads(system.when_unused(_file(run).read_bytes)))
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             return cls()
 
 

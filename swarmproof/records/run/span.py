@@ -24,7 +24,7 @@ class Span:
     pauses: tuple[tuple[float, float], ...] = ()
 
     @classmethod
-    def of(cls, load_ns: tuple[int | None, int | None], samples_ns: tuple[int, int] | None, blur_ns: int = 0) -> "Span":
+    def of(cls, load_ns: tuple[int | None, int | None], samples_ns: tuple[int, int] | None, blur_ns: int = 0) -> Span:
         """Of what the load says of itself (None: nothing), else of the first and the last sample."""
         first_ns, last_ns = samples_ns or (load_ns[0] or 0, load_ns[0] or 0)
         begin_ns, end_ns = load_ns

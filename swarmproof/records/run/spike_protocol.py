@@ -5,7 +5,7 @@ The request has the duration, so the spike ends without the supervisor. Its remo
 
 import json
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from swarmproof.records.run_directory import RunDirectory, write_atomically
 from swarmproof.records.storage.json_record import JsonRecord
@@ -17,8 +17,6 @@ MAX_DURATION_S: Final = 600.0
 MIN_DURATION_S: Final = 1.0
 #: An added user may finish its task for so long: beyond common timeouts, and well before the recovery deadline.
 GRACE_S: Final = 5.0
-
-R = TypeVar("R", bound=JsonRecord)
 
 
 class SpikeRequest(JsonRecord):
@@ -69,10 +67,10 @@ class SpikeFiles:
         return not self._request.exists()
 
 
-def _read(path: Path, kind: type[R]) -> R:
+def _read[R: JsonRecord](path: Path, kind: type[R]) -> R:
     try:
         return kind.from_json(json.loads(path.read_bytes()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return kind()
 
 

@@ -96,5 +96,5 @@ class ProcessService:
             evidence.interruptions.set_open(process, now_ns / NS_PER_S, rows)
         self._had_open = bool(rows)
 
-    def _watched(self) -> Iterable["UserService"]:
+    def _watched(self) -> Iterable[UserService]:
         return [user for shared in self._classes.values() for user in shared.watched]

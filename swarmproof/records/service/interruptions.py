@@ -142,7 +142,7 @@ class Interruption:
         is_unended = self.ending in (InterruptionEnd.OPEN, InterruptionEnd.EXCUSED)
         return is_unended and self.activity is Activity.WAITING and self.resumed_s is None and not self.has_relapsed
 
-    def absorb(self, other: "Interruption") -> None:
+    def absorb(self, other: Interruption) -> None:
         """Add a row that differs only in its times and counts."""
         self.users += other.users
         self.failures += other.failures
@@ -217,7 +217,7 @@ class _Packed(NamedTuple):
     data: bytes
 
     @classmethod
-    def of(cls, at_s: float, rows: Iterable[Interruption]) -> "_Packed":
+    def of(cls, at_s: float, rows: Iterable[Interruption]) -> _Packed:
         return cls(at_s, 0.0, zlib.compress(msgpack.packb(list(map(_values, rows))), 1))
 
     def rows(self, kinds: Container[str] | None) -> list[Interruption]:

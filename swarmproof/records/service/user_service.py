@@ -114,7 +114,7 @@ class UserService:
         self._name = ""
 
     @classmethod
-    def unrecorded(cls) -> "UserService":
+    def unrecorded(cls) -> UserService:
         """Return one that keeps no interruptions, for a client outside a recorded load."""
         service = cls(ClassService(""))
         service.close(1)

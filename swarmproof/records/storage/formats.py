@@ -99,5 +99,5 @@ def _first_value(path: Path) -> object:
     try:
         with path.open("rb") as file:
             return json.loads(file.readline() if path.suffix == ".jsonl" else file.read())
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return None

@@ -38,7 +38,7 @@ class _Field:
         self.is_nullable = default is NULL
         self.default = None if self.is_nullable else default
 
-    def __get__(self, record: "JsonRecord | None", owner: type) -> Any:
+    def __get__(self, record: JsonRecord | None, owner: type) -> Any:
         if record is None:
             return self
         stored = record._object.get(self.name)
@@ -49,7 +49,7 @@ class _Field:
             record._converted[self.name] = stored, value
         return value
 
-    def __set__(self, record: "JsonRecord", value: object) -> None:
+    def __set__(self, record: JsonRecord, value: object) -> None:
         raise AttributeError(f"{type(record).__name__}.{self.name} is read-only")
 
     def read(self, whole: Mapping[str, Any], prefix: str, damaged: list[str] | None) -> Any:

@@ -32,5 +32,5 @@ def _inputs_of(run: RunDirectory) -> object:
     try:
         paths = files_in(run, run.latency_dir, "*.msgpack") + files_in(run, run.path, MERGED_LATENCY_FORMAT.files)
         return read_run_info(run).load.to_json(), [(path, path.stat().st_size) for path in paths]
-    except (RunDirectoryError, OSError):
+    except RunDirectoryError, OSError:
         return None

@@ -7,13 +7,10 @@ return the records before the damage, and note it in `damage`. A file of a newer
 import contextlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import is_newer_format
-
-_T = TypeVar("_T")
 
 
 class SalvagedRun(RunDirectory):
@@ -57,7 +54,7 @@ def files_in(run: object, folder: Path, pattern: str) -> list[Path]:
     return [path for path in sorted(folder.glob(pattern)) if not path.name.startswith(".") and path not in untrusted]
 
 
-def parsed_lines(run: RunDirectory, path: Path, parse: Callable[[str], _T | None]) -> Iterator[_T]:
+def parsed_lines[T](run: RunDirectory, path: Path, parse: Callable[[str], T | None]) -> Iterator[T]:
     """Parse each line of a file, if it exists. A line for which `parse` returns None is damaged. Errors: OSError."""
     lines: list[bytes] = []
     with salvaging(run, path), contextlib.suppress(FileNotFoundError):

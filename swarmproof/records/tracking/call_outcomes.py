@@ -104,7 +104,7 @@ class CallOutcome:
     #: It was made in a ledger's block.
     in_block: bool = False
     #: The attempt whose 307 or 308 led to this one.
-    previous_hop: "CallOutcome | None" = None
+    previous_hop: CallOutcome | None = None
 
     ended_ns: int = 0
     delivery: Delivery = Delivery.UNANSWERED
@@ -149,7 +149,7 @@ class CallOutcome:
         except ValueError:
             return ""
 
-    def is_continued_by(self, call: "CallOutcome") -> bool:
+    def is_continued_by(self, call: CallOutcome) -> bool:
         """Return whether a request repeats this one, as its response demanded."""
         if self.code not in REPEATING or not self.location or call.request_type != self.request_type:
             return False
@@ -171,7 +171,7 @@ def peer_of(sock: Any) -> tuple[str, int] | None:
     try:
         try:
             peer = sock.getpeername()
-        except (OSError, AttributeError):  # it is closed, or no socket
+        except OSError, AttributeError:  # it is closed, or no socket
             return None
         return peer[:2] if isinstance(peer, tuple) else None
     except Exception as error:

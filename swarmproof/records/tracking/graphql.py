@@ -32,6 +32,6 @@ def has_errors(content: object) -> bool:
         return False
     try:
         answer = json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return any(isinstance(one, dict) and one.get("errors") for one in (answer if type(answer) is list else [answer]))

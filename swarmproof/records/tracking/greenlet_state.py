@@ -3,8 +3,6 @@
 The protocols describe objects of `swarmproof.load`, which this layer cannot import.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from types import FrameType

@@ -106,6 +106,6 @@ class TaskPart:
         is_first = self.is_early and not self.has_ended_request
         return task.lateness_ns if is_first or not task.first_end_ns or began_ns < task.first_end_ns else 0
 
-    def for_child(self) -> "TaskPart":
+    def for_child(self) -> TaskPart:
         """Return the part of a greenlet or job that this one starts now."""
         return TaskPart(self.task, is_early=bool(self.lateness_ns(monotonic_ns())))

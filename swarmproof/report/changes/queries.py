@@ -50,7 +50,7 @@ class QueriesView(NamedTuple):
     charts: list[dict[str, Any]]
 
 
-def queries_view(contents: "Contents") -> QueriesView:
+def queries_view(contents: Contents) -> QueriesView:
     """Queries with a limit that was not met come first, and then those that changed."""
     answers = read_answers(contents.run).by_name
     if not answers:
@@ -80,7 +80,7 @@ def queries_view(contents: "Contents") -> QueriesView:
     return QueriesView(Grid(["mean", "max"], phases, lines), "the faults" if BEFORE in periods else "the load", charts)
 
 
-def _periods(contents: "Contents") -> dict[str, Period]:
+def _periods(contents: Contents) -> dict[str, Period]:
     """Without faults, the whole load is "during"."""
     period_of = partial(query_period, contents.latency.span(), contents.info, contents.faults)
     return {phase: period for phase in PHASES if (period := period_of(phase)).stretches} or {DURING: period_of(None)}

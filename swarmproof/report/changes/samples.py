@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from itertools import accumulate, chain, pairwise, starmap
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
@@ -23,8 +23,6 @@ _LONGEST_SILENCE_S: Final = 3600
 #: The times of so many seconds are added up once, because the phases read most of a run several times.
 _BLOCK_S: Final = 128
 
-T = TypeVar("T")
-
 
 class Outcomes(NamedTuple):
     """`unknown` includes the requests that got no reply."""
@@ -34,7 +32,7 @@ class Outcomes(NamedTuple):
     unknown: int = 0
 
     @classmethod
-    def total(cls, parts: Iterable["Outcomes"]) -> "Outcomes":
+    def total(cls, parts: Iterable[Outcomes]) -> Outcomes:
         return cls(*map(sum, zip(*parts, strict=True)))
 
     @property
@@ -56,7 +54,7 @@ class Series(NamedTuple):
     def outcomes(self, stretches: Iterable[Stretch]) -> Outcomes:
         return Outcomes.total(_within(self.seconds, stretches))
 
-    def cached(self) -> "Series":
+    def cached(self) -> Series:
         """Return an equal series that keeps the times which it has read."""
         of_block = cache(self.times)
 
@@ -67,7 +65,7 @@ class Series(NamedTuple):
         return self._replace(times=times)
 
 
-def _within(by_second: Mapping[int, T], stretches: Iterable[Stretch]) -> Iterable[T]:
+def _within[T](by_second: Mapping[int, T], stretches: Iterable[Stretch]) -> Iterable[T]:
     return filter(None, map(by_second.get, chain.from_iterable(starmap(range, stretches))))
 
 

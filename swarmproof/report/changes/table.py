@@ -44,7 +44,7 @@ class Figures:
     redirected: int
 
     @classmethod
-    def of(cls, sample: Sample) -> "Figures":
+    def of(cls, sample: Sample) -> Figures:
         outcomes, longest_us = sample.outcomes, sample.max_us
         # Earlier releases stored 0 for an event without a time.
         times_us = sample.percentile_us(50) or None, sample.percentile_us(99) or None, longest_us or None

@@ -512,7 +512,7 @@ def _recovery_blur_s(row: dict[str, str]) -> float:
     """Return how far apart the bounds of a recovery time are. Earlier releases recorded only the upper one."""
     try:
         return float(row["recovery_s"]) - float(row["recovery_at_least_s"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return 1.0 if row.get("source") == SECONDS else 0.0
 
 

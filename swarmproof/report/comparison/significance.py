@@ -29,11 +29,11 @@ class Scores(NamedTuple):
     squares: float
 
     @classmethod
-    def joined(cls, parts: Sequence["Scores"]) -> "Scores":
+    def joined(cls, parts: Sequence[Scores]) -> Scores:
         return cls(*(sum(part[column] for part in parts) for column in range(3)))
 
     @classmethod
-    def of_share(cls, hits: float, size: float) -> "Scores":
+    def of_share(cls, hits: float, size: float) -> Scores:
         return cls(size, hits, hits)
 
     @property

@@ -84,7 +84,7 @@ class _Sum:
     times: Histogram = field(default_factory=Histogram)
 
     @classmethod
-    def of(cls, parts: Sequence["_Sum"]) -> "_Sum":
+    def of(cls, parts: Sequence[_Sum]) -> _Sum:
         return cls(sum((part.outcomes for part in parts), Counter()), merge([part.times for part in parts]))
 
     def add(self, rows: NDArray[np.void]) -> None:
@@ -200,7 +200,7 @@ def _read(run: RunDirectory, latency: LatencyStore, sums: _Sums) -> str:
     """Read the history into `sums`, and return why they cannot be used, or ""."""
     try:
         sums.read(_with_rows_for_not_done(read_timings(run), latency))
-    except (HistoryError, RunDirectoryError, OSError, OverflowError, TypeError, ValueError):
+    except HistoryError, RunDirectoryError, OSError, OverflowError, TypeError, ValueError:
         return "the history cannot be read"
     if any(count < latency.summary(name).count for name, count in sums.recorded.items()):
         return "the history lacks some of the requests"

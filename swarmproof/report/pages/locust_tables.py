@@ -61,13 +61,13 @@ class Table:
     #: None unless the reader can fold the table away.
     is_open: bool | None = None
 
-    def without_empty_columns(self) -> "Table":
+    def without_empty_columns(self) -> Table:
         places = enumerate(self.columns)
         return self.without(
             [title for place, title in places if all(row[place].text in ("", DASH) for row in self.rows)]
         )
 
-    def without(self, titles: Sequence[str]) -> "Table":
+    def without(self, titles: Sequence[str]) -> Table:
         kept = [place for place, title in enumerate(self.columns) if title not in titles]
         rows = [[row[place] for place in kept] for row in interruptible(self.rows)]
         return replace(self, columns=[self.columns[place] for place in kept], rows=rows)
@@ -190,5 +190,5 @@ def outages_by_fault(run: RunDirectory) -> dict[int, dict[str, str]]:
     try:
         with run.file(OUTAGES_CSV).open(encoding="utf-8", newline="") as file:
             return {int(row["id"]): row for row in csv.DictReader(file)}
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return {}

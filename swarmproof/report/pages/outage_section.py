@@ -108,7 +108,7 @@ def _cell(row: dict[str, str], name: str, unit: str) -> str:
 def _number(text: str) -> float | None:
     try:
         value = float(text)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return value if abs(value) < 1e15 else None
 

@@ -160,7 +160,7 @@ def _shape(reply: str) -> str:
     """Return the names and list lengths of a JSON reply, or "" for any other."""
     try:
         return printable(_outline(json.loads(reply), _OUTLINE_DEPTH))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ""
 
 

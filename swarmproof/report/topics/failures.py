@@ -3,8 +3,6 @@
 Numbers with many values (ids, times) are folded into `#`; those with few (status codes) are retained.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -16,17 +16,17 @@ if TYPE_CHECKING:
     from swarmproof.report.contents import Contents
 
 
-def servers_of_findings(findings: Iterable[Finding], contents: "Contents") -> list[Server] | None:
+def servers_of_findings(findings: Iterable[Finding], contents: Contents) -> list[Server] | None:
     """Return None if any server may be concerned."""
     return contents.reach.servers_behind(name for finding in findings for name in _subjects(finding, contents))
 
 
-def servers_of_limit(limit: Limit, contents: "Contents") -> list[Server] | None:
+def servers_of_limit(limit: Limit, contents: Contents) -> list[Server] | None:
     """Return None if any server may be concerned."""
     return contents.reach.servers_behind(_limited(limit, contents))
 
 
-def _subjects(finding: Finding, contents: "Contents") -> Iterator[str]:
+def _subjects(finding: Finding, contents: Contents) -> Iterator[str]:
     """Yield request names and user classes, or "" for anything."""
     if finding.question is LIMITS and not finding.subject:
         results = contents.stored.check("thresholds").limits.results
@@ -42,7 +42,7 @@ def _subjects(finding: Finding, contents: "Contents") -> Iterator[str]:
         yield finding.subject
 
 
-def _limited(limit: Limit, contents: "Contents") -> list[str]:
+def _limited(limit: Limit, contents: Contents) -> list[str]:
     if limit.statistic.is_of_outages:
         return [""]
     limit = in_stage(contents.latency, contents.info.load, limit)

@@ -60,7 +60,7 @@ _AWAITED_SHOWN: Final = 3
 NOWHERE: Final = "at none of the services: their sockets showed no call that stayed unanswered for long"
 
 
-def load_period(contents: "Contents") -> Period:
+def load_period(contents: Contents) -> Period:
     """Return when the users began tasks, including the warm-up. Queues drain while the last tasks end."""
     span, load = (contents.with_warm_up or contents.latency).span(), contents.info.load
     length_s = min(filter(None, (span.length_s, load.run_time_s, load.stages_s, load.profile.length_s)), default=0.0)
@@ -68,7 +68,7 @@ def load_period(contents: "Contents") -> Period:
     return int(span.begin_s * NS_PER_S), min(end_ns, load.due_until_ns or end_ns)
 
 
-def fault_periods(contents: "Contents") -> list[Period]:
+def fault_periods(contents: Contents) -> list[Period]:
     stop = load_period(contents)[1] // NS_PER_S + 1
     return [(period.effect_ns, period.end_ns) for period in periods_of(contents.faults, stop)]
 
@@ -78,7 +78,7 @@ def unconfirmed_periods(faults: Iterable[FaultRecord]) -> list[Period]:
     return [(period.begin_ns, period.effect_ns) for period in periods_of(faults, 0)]
 
 
-def waiting_of(contents: "Contents") -> Waiting | None:
+def waiting_of(contents: Contents) -> Waiting | None:
     """Return where requests waited, if a recovery or a time limit has failed and the run has recorded its hops.
 
     If none was seen to wait, that is only worth saying beside a missed time limit. A recovery also fails by errors.
@@ -94,7 +94,7 @@ def waiting_or_problem(find: Callable[[], Waiting | None]) -> Waiting | None:
         return Waiting(problem=f"swarmproof raised {type(error).__name__} at {line_of(error)}; report it as a bug")
 
 
-def _first_waiting(contents: "Contents") -> Waiting | None:
+def _first_waiting(contents: Contents) -> Waiting | None:
     if contents.hops is None or not contents.hops.rows:
         return None
     record = replace(contents.hops, rows=confirmed(contents.hops.rows, unconfirmed_periods(contents.faults)))
@@ -108,7 +108,7 @@ def _first_waiting(contents: "Contents") -> Waiting | None:
     return None
 
 
-def waiting_with_state(contents: "Contents", hops: HopRecord, question: Question) -> Waiting | None:
+def waiting_with_state(contents: Contents, hops: HopRecord, question: Question) -> Waiting | None:
     """Add the CPU use of the named service and the pauses, which are not in the record of the hops."""
     if (waiting := find_waiting(hops, question)) is None or not waiting.place:
         return waiting
@@ -127,7 +127,7 @@ def _is_in_pause(rows: Sequence[Row], faults: Sequence[FaultRecord]) -> bool:
     return 2 * paused > len(rows)
 
 
-def _awaited_no_reply(contents: "Contents", question: Question, waiting: Waiting) -> bool:
+def _awaited_no_reply(contents: Contents, question: Question, waiting: Waiting) -> bool:
     """Whether the load's own records show that its oldest unanswered call was no request.
 
     To a socket, a message that expects no reply looks like a call. So does a request that has timed out.
@@ -145,7 +145,7 @@ def _awaited_no_reply(contents: "Contents", question: Question, waiting: Waiting
     return max(max(waits_us, default=0) / US_PER_S, evidence.longest_blocked_s) + BLOCKED_AFTER_S < figures.oldest_s
 
 
-def _questions(contents: "Contents") -> Iterator[tuple[Question, list[Finding], bool, list[Server] | None]]:
+def _questions(contents: Contents) -> Iterator[tuple[Question, list[Finding], bool, list[Server] | None]]:
     """Yield what has failed or is undecided, the most important first.
 
     Each comes with its findings, whether it is a missed time limit, and the only servers that it can concern, if known.
@@ -178,7 +178,7 @@ def _findings_of_limits(decision: Decision, texts: Sequence[str]) -> list[Findin
     return [found for found in findings if any(text.startswith(found.sentence) for text in texts)]
 
 
-def _of_limit(contents: "Contents", limit: Limit, load: Period, fault_ns: int | None) -> Question | None:
+def _of_limit(contents: Contents, limit: Limit, load: Period, fault_ns: int | None) -> Question | None:
     """Return None for a limit on a metric that is no time."""
     store = contents.latency
     span = store.span()

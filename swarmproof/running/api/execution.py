@@ -39,7 +39,7 @@ def run_in_process(
     *,
     opened: OpenedPlan | None = None,
     **session: Any,
-) -> "RunResult | None":
+) -> RunResult | None:
     """Run a plan with the checked overrides in `options`. Returns None for a dry run.
 
     `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.

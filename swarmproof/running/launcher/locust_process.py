@@ -389,7 +389,7 @@ class LocustFleet:
     def _found(self) -> dict[str, Any]:
         try:
             found: dict[str, Any] = json.loads(self._settings.read_text("utf-8"))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
         return found
 

@@ -108,7 +108,7 @@ class WorkerHost:
             workers = [self._start(guard, address, script, env) for _ in range(self.processes)]
             try:
                 _wait_for(workers, report)
-            except (KeyboardInterrupt, Terminated):
+            except KeyboardInterrupt, Terminated:
                 _stop(workers)
                 raise
 

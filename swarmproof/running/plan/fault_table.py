@@ -107,7 +107,7 @@ class FaultTable(BaseModel):
         return fault
 
     @classmethod
-    def from_spec(cls, spec: FaultSpec) -> "FaultTable":
+    def from_spec(cls, spec: FaultSpec) -> FaultTable:
         """The table that means the same as a parsed `--fault`."""
         same = ("kind", "target", "count", "after_operations", "in_flight", "toxics", "links")
         every = f"{spec.every_s}s ± {spec.jitter_s}s" if spec.every_s is not None else None
@@ -136,7 +136,7 @@ class FaultTable(BaseModel):
         return check_kind(kind)
 
     @model_validator(mode="after")
-    def _complete(self) -> "FaultTable":
+    def _complete(self) -> FaultTable:
         if self.restart_after is not None and self.for_ is not None:
             raise ValueError("give restart_after or for, not both")
         self.spec()

@@ -87,7 +87,7 @@ def _in_python(script: str) -> str:
     try:
         with warnings.catch_warnings(action="ignore"):
             strings = list(_formatting_data(ast.parse(script), is_defined=False))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return script
     source = script.encode()  # columns count bytes
     lines = source.splitlines(keepends=True)

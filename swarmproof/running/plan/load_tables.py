@@ -209,7 +209,7 @@ class LoadTable(BaseModel):
         return values
 
     @model_validator(mode="after")
-    def _one_schedule(self) -> "LoadTable":
+    def _one_schedule(self) -> LoadTable:
         if self.stage and self.rate is not None:
             raise ValueError("give rate or [[load.stage]], not both")
         if self.needs_class_rate and self.is_built_in and not self.classes:

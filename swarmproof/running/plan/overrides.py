@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from pydantic import ValidationError
 
@@ -20,8 +20,6 @@ from swarmproof.running.plan.load_tables import AUTO, KubernetesTable, automatic
 from swarmproof.running.plan.prometheus_table import PrometheusTable
 from swarmproof.running.plan.schema import Plan
 from swarmproof.running.plan.variables import with_variables
-
-T = TypeVar("T")
 
 
 class Overrides(NamedTuple):
@@ -179,7 +177,7 @@ def typed_limits(texts: Sequence[str]) -> list[tuple[str, str]]:
     return [limit for table in tables for limit in table.items()]
 
 
-def parsed(prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:
+def parsed[T](prefix: str, parse: Callable[[Any], T], text: str | list[str]) -> T:
     """Errors: PlanError that begins with `prefix`."""
     try:
         return parse(text)

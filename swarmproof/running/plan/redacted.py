@@ -161,7 +161,7 @@ def _values_in(file: Path, stored: Values, places: Collection[Place], depth: int
     try:
         is_plan = file.is_file() and file.suffix != ".py"
         original = read_values(read_plan_text(file), str(file), file.parent, depth) if is_plan else {}
-    except (PlanError, OSError):
+    except PlanError, OSError:
         return {}
     candidates: dict[tuple[Any, ...], set[Any]] = {}
     for place, value in _leaves(original):

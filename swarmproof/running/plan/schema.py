@@ -200,7 +200,7 @@ class Plan(BaseModel):
         return thresholds
 
     @model_validator(mode="after")
-    def _check_as_a_whole(self, info: ValidationInfo) -> "Plan":
+    def _check_as_a_whole(self, info: ValidationInfo) -> Plan:
         folder = self.folder_from((info.context or {}).get("folder")) or Path()
         if self.folder is not None and not folder.is_dir():
             raise PlacedError(f"there is no folder {folder}", ("folder",))

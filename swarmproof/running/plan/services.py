@@ -21,7 +21,7 @@ class Services:
     aims: Aims = field(compare=False)
 
     @classmethod
-    def of(cls, tables: Sequence[TargetTable]) -> "Services":
+    def of(cls, tables: Sequence[TargetTable]) -> Services:
         """Analyse the tables. Raises PlacedError for an unknown reference or a dependency cycle."""
         tables = tuple(tables)
         return cls(tables, Graph(tables), Aims(tables))

@@ -31,7 +31,7 @@ def is_sample(trial: Trial, *, may_not_start: bool) -> bool:
         return True
     try:
         info = read_run_info(RunDirectory(trial.directory))
-    except (RunDirectoryError, OSError):
+    except RunDirectoryError, OSError:
         return False
     if any(text in trial.reason for text in _NO_SPACE):
         return False

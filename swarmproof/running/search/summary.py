@@ -67,7 +67,7 @@ class Summary:
         valid = "unknown" if self.has_reservations else "valid"
         return {EXIT_VALID: valid, EXIT_INVALID: "invalid"}.get(self.exit_code, "unknown")
 
-    def qualified_by(self, trials: Sequence[Trial], *, with_claims: bool = True) -> "Summary":
+    def qualified_by(self, trials: Sequence[Trial], *, with_claims: bool = True) -> Summary:
         """Return it with what the runs that it rests on said after their own VALID."""
         noted = [trial for trial in trials if trial.reservations]
         clauses = []

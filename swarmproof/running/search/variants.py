@@ -54,7 +54,7 @@ class BasePlan:
         overrides: Overrides,
         launch: Mapping[str, Any] | None = None,
         opened: OpenedPlan | None = None,
-    ) -> "BasePlan":
+    ) -> BasePlan:
         """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
         name, written, text, folder = for_host(source, opened or open_plan(source), overrides.host)
         plan = override(written, overrides)
@@ -64,7 +64,7 @@ class BasePlan:
             values["folder"] = str(folder.resolve())
         return cls(name, values, plan, file, launch or {}).with_its_network()
 
-    def with_its_network(self) -> "BasePlan":
+    def with_its_network(self) -> BasePlan:
         """Keep the namespaces that the plan's faults cause in all variants: the nodes may share a fixed port."""
         if not is_all_in_namespaces(self.plan):
             return self

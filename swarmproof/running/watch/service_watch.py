@@ -166,7 +166,7 @@ class ServiceWatch:
         #: As of the last `update_absences`.
         self.absences: list[Absence] = []
 
-    def next_test(self) -> "ServiceWatch":
+    def next_test(self) -> ServiceWatch:
         """Return the watch for a further test on the same targets. What is still broken counts for that too."""
         self.end_load()
         watch = ServiceWatch(self._targets, self._tolerate)

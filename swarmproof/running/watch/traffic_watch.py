@@ -11,7 +11,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from functools import cache, lru_cache
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import psutil
 
@@ -61,8 +61,6 @@ _MAX_ONE_IN: Final = 1024
 #: A socket of the supervisor is reported or dumped long before so many more are opened.
 MAX_OWN_SOCKETS: Final = 2000
 
-_Socket = TypeVar("_Socket")
-
 
 @cache
 def _own_cookies() -> deque[int]:
@@ -102,7 +100,7 @@ class _Dump(NamedTuple):
     unix: list[UnixSocket]
 
 
-def _if_shown(dump: Callable[[], Iterator[_Socket]]) -> list[_Socket]:
+def _if_shown[Socket](dump: Callable[[], Iterator[Socket]]) -> list[Socket]:
     """The tables of UDP and Unix sockets are optional parts of Linux, and that of TCP is useful without them."""
     try:
         return list(dump())
@@ -119,7 +117,7 @@ def _address(host: bytes, port: int) -> str:
 
 def watch_if_needed(
     supervisor: Supervisor, load: Sequence[Node], *, may_stray: bool, layout: Layout | None = None
-) -> "TrafficWatch | None":
+) -> TrafficWatch | None:
     """`may_stray`: the user's script, host or classes say where the load goes. So may a program in front of a target.
 
     With a `layout`, the hops are recorded too. Containers are not watched: the load can only reach them through the

@@ -24,7 +24,7 @@ class Instance(NamedTuple):
     name: str
     port: int
     client_port: int  # that of its link, if it has one
-    data: "DataFolder"
+    data: DataFolder
     files: Path | None
     host: str = LOOPBACK
 

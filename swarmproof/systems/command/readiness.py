@@ -101,7 +101,7 @@ def _drain(response: HTTPResponse, sock: socket.socket) -> bytes:
 class LogReady(NamedTuple):
     """Ready when a line of its log matches."""
 
-    pattern: "re.Pattern[str]"
+    pattern: re.Pattern[str]
 
 
 class RunningReady(NamedTuple):

@@ -22,7 +22,7 @@ _Settings = tuple[list[str], Mapping[str, str]]
 class CommandRollout(ByRestart):
     """References are replaced when it is created, so that all instances and the migration get the same values."""
 
-    def __init__(self, target: "CommandTarget", members: Sequence[Member], version: Version, site: Site) -> None:
+    def __init__(self, target: CommandTarget, members: Sequence[Member], version: Version, site: Site) -> None:
         super().__init__(version, site)
         self._target, self._members = target, members
         self._instances = dict(zip(target.members, target._instances, strict=True))

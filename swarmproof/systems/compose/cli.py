@@ -79,7 +79,7 @@ def _config(folder: Path, files: Sequence[str], env: Mapping[str, str], argument
     return _parsed(done)
 
 
-def _parsed(done: "subprocess.CompletedProcess[str]") -> Model:
+def _parsed(done: subprocess.CompletedProcess[str]) -> Model:
     if done.returncode != 0:
         lines = [line for line in redact(done.stderr).splitlines() if line.strip() and "level=warning" not in line]
         raise ValueError(f"Docker Compose rejects the file: {' '.join(lines[-5:])[:600]}")
@@ -111,7 +111,7 @@ def literal(text: str) -> str:
     return text.replace("$$", "$")
 
 
-def _run(command: Sequence[str], text: str = "", **more: Any) -> "subprocess.CompletedProcess[str]":
+def _run(command: Sequence[str], text: str = "", **more: Any) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         command, input=text, capture_output=True, errors="replace", timeout=_WITHIN_S, check=False, **more
     )

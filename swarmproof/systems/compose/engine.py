@@ -70,7 +70,7 @@ class Engine:
                 text = response.read(_MAX_OUTPUT_BYTES).decode("utf-8", "replace")
         try:
             text = json.loads(text)["message"]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             text = text.strip()
         raise EngineError(f"the container engine reports: {text}", response.status)
 

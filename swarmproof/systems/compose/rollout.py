@@ -21,7 +21,7 @@ _CPU_LIMITS: Final = ("NanoCpus", "CpuQuota")
 
 
 class ComposeRollout(ByRestart):
-    def __init__(self, stack: "Stack", members: Sequence[Member], version: Version, site: Site) -> None:
+    def __init__(self, stack: Stack, members: Sequence[Member], version: Version, site: Site) -> None:
         super().__init__(version, site)
         self._stack, self._project, self._engine = stack, stack.compose, stack.engine
         self._members = members

@@ -71,7 +71,7 @@ class EtcdKvClient(RaftKvClient):
     cluster_class = EtcdCluster
     names_tombstones = False
 
-    def __init__(self, user: "User", target: Host, login: Login | None = None, run_mark: str = "") -> None:
+    def __init__(self, user: User, target: Host, login: Login | None = None, run_mark: str = "") -> None:
         """`run_mark` is set on a cluster that we did not start."""
         self._login = login or Login()
         nodes = self._login.nodes(target)

@@ -72,7 +72,7 @@ class Gateway:
         status, data = self._request("POST", path, json.dumps(body, default=lambda raw: b64encode(raw).decode()))
         try:
             reply = dict(json.loads(data))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             reply = {}
         if status == 200 and "header" in reply:
             return reply
@@ -102,7 +102,7 @@ class Gateway:
             return response.status, response.read(MAX_RESPONSE_BYTES)
         except SSLEOFError:
             raise EtcdError("the server closed the TLS connection; it may have no TLS, or require tls_cert") from None
-        except (HTTPException, ConnectionResetError, BrokenPipeError):
+        except HTTPException, ConnectionResetError, BrokenPipeError:
             hint = "TLS (etcds://)" if self._node.tls is None else "a client certificate (tls_cert)"
             raise EtcdError(f"the server sent no HTTP response; it may require {hint}") from None
 

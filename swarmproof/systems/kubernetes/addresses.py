@@ -56,7 +56,7 @@ def resolved(host: str) -> frozenset[str]:
     """Its numeric addresses; none if it is unknown."""
     try:
         return frozenset(str(one[4][0]) for one in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return frozenset()
 
 

@@ -96,7 +96,7 @@ class PodMember(Member):
     process: Slot
     has_unknown_children = True
 
-    def __init__(self, name: str, directory: Path, workload: "Workload") -> None:
+    def __init__(self, name: str, directory: Path, workload: Workload) -> None:
         self.name, self.process, self.workload = name, Slot(name, directory), workload
 
     @property

@@ -91,7 +91,7 @@ class GaleraMember(ClusterMember):
     programs: MariaDbPrograms
     views: Views
     #: All nodes of the cluster.
-    members: "list[GaleraMember]"
+    members: list[GaleraMember]
     #: What starts it, whatever data it has.
     usual_command: list[str]
 

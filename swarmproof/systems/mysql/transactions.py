@@ -6,7 +6,7 @@ moved like that. At the server's default, repeatable read, two of them may read 
 
 import contextlib
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Final, TypeVar
+from typing import Any, ClassVar, Final
 
 from swarmproof.systems.mysql.roles import ROLE_VALID_S, MySqlRoles, ignoring
 from swarmproof.targets.stores.accounts import ROWS, NotCommitted, accounts_table
@@ -20,8 +20,6 @@ LOCKED: Final = "locked"
 #: The last is also what Galera says when another node was first.
 LOST_TO_ANOTHER: Final = frozenset({1020, 1205, 1213})
 NO_SUCH_TABLE: Final = 1146
-
-T = TypeVar("T")
 
 
 class MySqlTransactions(MySqlRoles):
@@ -84,7 +82,7 @@ class MySqlTransactions(MySqlRoles):
             self.put(key, str(value))
         return [what, key, value]
 
-    def _in_transaction(self, work: Callable[[], T], *, writes: bool = True) -> T:
+    def _in_transaction[T](self, work: Callable[[], T], *, writes: bool = True) -> T:
         """Errors: NotDone, NotCommitted; those of the library for a COMMIT that nobody can be sure of."""
         try:
             if writes:

@@ -6,7 +6,7 @@ import json
 import os
 from collections.abc import Awaitable
 from importlib.util import find_spec
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from swarmproof.protocols.host import format_address
 from swarmproof.targets.stores.store import Node
@@ -27,7 +27,6 @@ PARAMETERS: Final = {
     "tls_hostname": "tls_hostname",
     "tls_handshake_first": "tls_handshake_first",
 }
-_Result = TypeVar("_Result")
 
 
 def connect_options(node: Node) -> dict[str, Any]:
@@ -104,7 +103,7 @@ class NatsSession:
         """From the server's greeting. Asking for it would need a permission on `$SYS`."""
         return str(self.client._server_info.get("server_name", ""))
 
-    async def permitted(self, request: Awaitable[_Result]) -> _Result:
+    async def permitted[Result](self, request: Awaitable[Result]) -> Result:
         """The request's result, or PermissionError. The server reports a denial separately and never replies."""
         # A denied inbox is reported only once, and no later request gets a reply either.
         if self._denied.done() and "for subscription" not in self._denied.result().lower():

@@ -152,7 +152,7 @@ class NatsStore(Store):
         server = self._session.server_name
         try:
             found = await self._session.permitted(self._stream.stream_info(f"KV_{self._name}"))
-        except (NotFoundError, PermissionError):  # it does not exist yet, or this user may not ask
+        except NotFoundError, PermissionError:  # it does not exist yet, or this user may not ask
             return None
         cluster = found.cluster
         if cluster is None:

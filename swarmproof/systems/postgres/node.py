@@ -108,7 +108,7 @@ class PostgresMember(ClusterMember):
     programs: Programs
     #: By node: the port on which this one reaches it.
     ways: Mapping[int, int]
-    failover: "Failover | None" = None
+    failover: Failover | None = None
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> PostgresConnection:
         return PostgresConnection(LOOPBACK, self.port, timeout_s, self.password)
@@ -151,17 +151,17 @@ class PostgresMember(ClusterMember):
             ) from error
         return row[0] if row else None
 
-    def follow(self, primary: "PostgresMember | None") -> None:
+    def follow(self, primary: PostgresMember | None) -> None:
         """While it runs; None: receive from nobody. Errors: TargetError."""
         self.ask(f"alter system set primary_conninfo to '{self._way_to(primary)}'")
         self.ask("select pg_reload_conf()")
 
-    def will_follow(self, primary: "PostgresMember") -> None:
+    def will_follow(self, primary: PostgresMember) -> None:
         """When it is started next."""
         self.programs.write(self.data_dir / "postgresql.auto.conf", f"primary_conninfo = '{self._way_to(primary)}'\n")
         self.programs.write(self.data_dir / SIGNAL, "")
 
-    def _way_to(self, primary: "PostgresMember | None") -> str:
+    def _way_to(self, primary: PostgresMember | None) -> str:
         """The server has the password in its environment: it writes this into its log."""
         if primary is None:
             return ""

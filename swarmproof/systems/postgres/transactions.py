@@ -7,7 +7,7 @@ committed, that loses updates.
 import logging
 from collections.abc import Callable, Sequence
 from functools import cache
-from typing import Any, ClassVar, Final, TypeVar
+from typing import Any, ClassVar, Final
 
 from swarmproof.targets.stores.accounts import ROWS, NotCommitted, SqlStore, accounts_table
 from swarmproof.targets.stores.store import NotDone
@@ -23,8 +23,6 @@ _COMMIT_DURABLY: Final = (
 
 #: Levels at which all statements of a transaction see the same.
 _ONE_MOMENT: Final = ("repeatable read", "serializable")
-
-T = TypeVar("T")
 
 
 @cache  # once in a process
@@ -117,14 +115,14 @@ class PostgresTransactions(SqlStore):
                 f"create table {self._accounts} (name text primary key, balance bigint not null); "
                 f"insert into {self._accounts} values {ROWS}"
             )
-        except (DuplicateObject, DuplicateTable, UniqueViolation):  # another client has made it at the same moment
+        except DuplicateObject, DuplicateTable, UniqueViolation:  # another client has made it at the same moment
             pass
 
     def _create(self, statements: str) -> None:
         """Create a table in one durable transaction. If a power failure took the table, no loss could be counted."""
         self.connection.execute(f"{_COMMIT_DURABLY}; {statements}")
 
-    def _in_transaction(self, work: Callable[[], T]) -> T:
+    def _in_transaction[T](self, work: Callable[[], T]) -> T:
         """Errors: NotDone, NotCommitted; those of `_write` for a COMMIT that nobody can be sure of."""
         from psycopg import Error, OperationalError
 

@@ -116,7 +116,7 @@ class RabbitMqConnection(StoreConnection):
 
     store_class = ProbingStore
 
-    def __init__(self, member: "RabbitMqMember", timeout_s: float) -> None:
+    def __init__(self, member: RabbitMqMember, timeout_s: float) -> None:
         super().__init__(member.host, member.port, timeout_s)
         self._member = member
 
@@ -146,7 +146,7 @@ class RabbitMqMember(ClusterMember):
     #: Connections that are opened within it are not affected by network faults.
     probing: Callable[[], AbstractContextManager[None]]
     #: The server whose cluster it joins.
-    first: "RabbitMqMember | None" = None
+    first: RabbitMqMember | None = None
 
     @property
     def erlang_name(self) -> str:

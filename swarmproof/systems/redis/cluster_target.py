@@ -59,7 +59,7 @@ class OtherMasters(Target):
     members: Sequence[OtherMaster]
     kind = "redis-cluster"
 
-    def __init__(self, redis: "RedisClusterTarget", around: Context) -> None:
+    def __init__(self, redis: RedisClusterTarget, around: Context) -> None:
         self.name = f"{redis.name}-masters"
         self.capabilities = {CLOCK}
         self._redis = redis

@@ -65,7 +65,7 @@ class SentinelTarget(Target):
     members: Sequence[SentinelMember]
     kind = "sentinel"
 
-    def __init__(self, redis: "RedisTarget", around: Context, program: str) -> None:
+    def __init__(self, redis: RedisTarget, around: Context, program: str) -> None:
         self.name = "sentinels" if redis.name == redis.kind else f"{redis.name}-sentinels"
         self._redis = redis
         ports = free_ports(COUNT)

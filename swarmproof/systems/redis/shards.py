@@ -105,7 +105,7 @@ class Shards(CoreCommands):
             due[address] = monotonic() + AVOID_S  # beforehand: the caller's timeout may interrupt this
             try:
                 nodes = self._read_slots(address)
-            except (NotSent, RedisError):
+            except NotSent, RedisError:
                 if address == candidates[-1]:
                     raise
             else:

@@ -193,7 +193,7 @@ class ZooKeeperStore(Store):
                     self._create(path, value)
                 else:
                     self._ask("set", path, value, found.version)
-            except (BadVersionError, NodeExistsError, NoNodeError):
+            except BadVersionError, NodeExistsError, NoNodeError:
                 continue
             return True
         raise BadVersionError(f"the write to {key} conflicted with other writers {ATTEMPTS} times")
@@ -228,7 +228,7 @@ class ZooKeeperStore(Store):
 
         try:
             data: bytes = self._ask("get", root)[0] or b""
-        except (NoNodeError, NoAuthError):
+        except NoNodeError, NoAuthError:
             return None
         return data.removeprefix(LABEL) if data.startswith(LABEL) else None
 

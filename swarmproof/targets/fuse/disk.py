@@ -151,7 +151,7 @@ class Disk:
             try:
                 self._ask("counts")
                 return os.stat(self.mount_point).st_dev == self._device
-            except (DiskError, OSError):
+            except DiskError, OSError:
                 return False
 
     def unmount(self) -> None:

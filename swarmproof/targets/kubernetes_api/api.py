@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import urlencode, urlsplit
 
 import urllib3
@@ -29,7 +29,6 @@ _CONNECTIONS: Final = 16
 _ESCAPED_BY_GO: Final = {ord(one): f"\\u{ord(one):04x}" for one in "<>&\u2028\u2029"}
 
 Query = Mapping[str, Any]
-_Reply = TypeVar("_Reply")
 
 
 def _encode(body: Any) -> bytes:
@@ -86,7 +85,7 @@ class Api:
         """Open a WebSocket."""
         return self._send(partial(self._open_channel, path, query))
 
-    def _send(self, attempt: Callable[[dict[str, str]], _Reply]) -> _Reply:
+    def _send[Reply](self, attempt: Callable[[dict[str, str]], Reply]) -> Reply:
         """Call `attempt` with the credentials. After a 429 or a 401 nothing was done, so a repetition is safe."""
         deadline, pause_s, may_renew = time.monotonic() + _RETRY_WITHIN_S, _FIRST_PAUSE_S, True
         while True:
@@ -173,7 +172,7 @@ class Api:
     def _refusal(self, action: str, path: str, status: int, headers: Mapping[str, str], body: bytes) -> ApiError:
         try:
             detail = str(json.loads(body)["message"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             detail = body.decode(errors="replace").strip()
         detail = redact(detail)[:_MAX_DETAIL]
         if status == 401:

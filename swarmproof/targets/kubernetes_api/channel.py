@@ -38,7 +38,7 @@ class Channel:
                 opcode, message = self._connection.recv_data()
             except websocket.WebSocketTimeoutException as error:
                 raise TimeoutError from error
-            except (OSError, websocket.WebSocketException):
+            except OSError, websocket.WebSocketException:
                 return None
             if opcode == websocket.ABNF.OPCODE_CLOSE:
                 return None

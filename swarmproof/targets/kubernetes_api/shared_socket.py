@@ -7,9 +7,8 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
-_T = TypeVar("_T")
 #: The other thread's call may take the record that this one waits for, so a wait must end by itself.
 _RETRY_AFTER_S: Final = 1.0
 
@@ -43,7 +42,7 @@ class SharedSocket:
                 socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # a TLS socket's own would go on in plain text
             self._socket.close()
 
-    def _call(self, operation: Callable[[], _T], event: int) -> _T:
+    def _call[T](self, operation: Callable[[], T], event: int) -> T:
         began, timeout_s = time.monotonic(), self._timeout_s
         while True:
             waiting = select.poll()

@@ -7,7 +7,7 @@ if TYPE_CHECKING:
     import pwd
 
 
-def account_for(user: str | None) -> "pwd.struct_passwd | None":
+def account_for(user: str | None) -> pwd.struct_passwd | None:
     """Whose processes `user` names; None when it stays ours, since only root can become somebody else.
 
     Errors: OSError when there is no such user.

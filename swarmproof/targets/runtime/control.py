@@ -124,7 +124,7 @@ class ControlServer:
     def _reply_to(self, line: bytes) -> Reply:
         try:
             request = json.loads(line)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return {"error": "the request is not a line of JSON"}
         if not isinstance(request, dict):
             return {"error": "the request is not a JSON object"}

@@ -43,7 +43,7 @@ class DemandMeter:
         self._at_s, self._threads, self._busy_s = now_s, dict(_threads_of([pid for pid in pids if used_s[pid]])), {}
         try:
             cores = frozenset(os.sched_getaffinity(pids[0]))
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return None
         self._busy_s = {cores: _shared_busy_s(cores, int(now_s / _SHARED_S))}
         if cores not in old_busy_s or length_s < SHORTEST_SAMPLE_S:

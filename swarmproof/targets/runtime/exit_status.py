@@ -17,7 +17,7 @@ _PIDFD_OPEN: Final = 434
 #: Each takes a file descriptor, of which a process may have as few as 1024.
 _MAX_OPEN: Final = 256
 
-_open: weakref.WeakSet["ExitStatus"] = weakref.WeakSet()
+_open: weakref.WeakSet[ExitStatus] = weakref.WeakSet()
 
 
 class ExitStatus:

@@ -85,7 +85,7 @@ class Guard:
         self._spawner = threading.Thread(target=self._spawn_forever, name="spawner", daemon=True)
         self._spawner.start()
 
-    def __enter__(self) -> "Guard":
+    def __enter__(self) -> Guard:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -238,13 +238,13 @@ class Guard:
         try:
             self._watchdog.stdin.write(json.dumps([verb, subject]).encode() + b"\n")
             self._watchdog.stdin.flush()
-        except (OSError, ValueError):  # on Windows, a broken pipe is EINVAL
+        except OSError, ValueError:  # on Windows, a broken pipe is EINVAL
             self._watchdog.poll()  # reap it
             return False
         return True
 
     @staticmethod
-    def _start_watchdog() -> "subprocess.Popen[bytes]":
+    def _start_watchdog() -> subprocess.Popen[bytes]:
         return subprocess.Popen(
             [*SCRIPT_PYTHON, str(WATCHDOG)],
             stdin=subprocess.PIPE,

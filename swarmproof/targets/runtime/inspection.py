@@ -20,7 +20,7 @@ def delivery_of(pid: int, number: Signals) -> Delivery:
         pending, blocked, ignored, caught = (
             int(fields[mask], 16) >> (number - 1) & 1 for mask in ("ShdPnd", "SigBlk", "SigIgn", "SigCgt")
         )
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return Delivery.UNKNOWN
     if pending:
         return Delivery.PENDING

@@ -41,7 +41,7 @@ def start_or_run(thread: threading.Thread) -> None:
     """Start it; where the system has no room for one more, do its work here and now."""
     try:
         thread.start()
-    except (RuntimeError, MemoryError):
+    except RuntimeError, MemoryError:
         thread.run()
 
 

@@ -6,11 +6,9 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 from signal import Signals
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from swarmproof.records.run.resources import CpuDemand
-
-Result = TypeVar("Result")
 
 
 class State(Enum):
@@ -46,7 +44,7 @@ class NodeSpec(NamedTuple):
     env: Mapping[str, str] | None = None
     cwd: Path | None = None
     user: str | None = None
-    on_death: Callable[["Node", str], None] | None = None
+    on_death: Callable[[Node, str], None] | None = None
 
 
 class Usage(NamedTuple):
@@ -69,7 +67,7 @@ class Node(Protocol):
     before: list[str]
     directory: Path
     log_path: Path
-    on_death: Callable[["Node", str], None] | None
+    on_death: Callable[[Node, str], None] | None
     end_signal: Signals
     starts: int
     started_ns: int
@@ -100,7 +98,7 @@ class Node(Protocol):
     def kill_child(self, pid: int) -> bool: ...
     def expect_end(self, wanted: bool = True) -> None: ...
 
-    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result: ...
+    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result: ...
     def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]: ...
     def wait_for_exit(self, timeout_s: float | None = None) -> bool: ...
     def wait_until_reported(self) -> None: ...
@@ -117,7 +115,7 @@ class FailedProbe:
         return False
 
     @classmethod
-    def from_error(cls, error: BaseException) -> "FailedProbe":
+    def from_error(cls, error: BaseException) -> FailedProbe:
         if isinstance(error, TimeoutError):
             return cls("no answer in time")
         if isinstance(error, OSError) and error.strerror:

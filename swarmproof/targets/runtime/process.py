@@ -260,7 +260,7 @@ class ChildProcess:
                 raise TargetNotReady(f"{self.name} did not {what} within {timeout_s:g} s; {attempt}{log}")
             self._exited.wait(LOOK_AGAIN_S)
 
-    def wait_for_line(self, pattern: "re.Pattern[str]", timeout_s: float) -> "re.Match[str]":
+    def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:
         """The first match of `pattern` in what this start wrote to its log. Errors as `wait_until`."""
         offset, window = self._log_offset_bytes, b""
 

@@ -23,7 +23,7 @@ LOOK_AGAIN_S = 0.001
 class ProcessTree:
     """What the guard has started. `pid` is the program itself; `root` is the process that we can wait for."""
 
-    def __init__(self, root: "subprocess.Popen[bytes]", keeper: int | None = None, pid: int = 0) -> None:
+    def __init__(self, root: subprocess.Popen[bytes], keeper: int | None = None, pid: int = 0) -> None:
         """`root` is the program itself when there is no `keeper`."""
         self.root = root
         self.pid = pid or root.pid
@@ -63,7 +63,7 @@ class ProcessTree:
         self._allow_drain(True)
         try:
             system.signal_process(self.pid, number)
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             return False
         return True
 
@@ -73,7 +73,7 @@ class ProcessTree:
             self._allow_drain(False)
         try:
             system.signal_group(self.pid, number)
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             return False
         return True
 
@@ -145,7 +145,7 @@ def send(entry: Entry, number: signal.Signals) -> None:
         handle = os.pidfd_open(entry.pid)
     except ProcessLookupError:
         return
-    except (AttributeError, OSError):  # an old kernel
+    except AttributeError, OSError:  # an old kernel
         handle = None
     try:
         now = entry_of(entry.pid)

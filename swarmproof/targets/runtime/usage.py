@@ -149,7 +149,7 @@ def _times(pid: int) -> _Times | None:
     try:
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
         user, system, children_user, children_system = map(int, fields[11:15])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     ignores_children = bool(int(fields[30]) >> (signal.SIGCHLD - 1) & 1)
     own, reaped, state = user + system, children_user + children_system, fields[0]

@@ -48,7 +48,7 @@ def end(root: Root) -> bool:
             os.kill(pid, signal.SIGCONT)
             os.kill(pid, signal.SIGTERM)
             return True
-    except (ProcessLookupError, PermissionError):
+    except ProcessLookupError, PermissionError:
         pass
     return False
 

@@ -30,12 +30,12 @@ class StoreActivity:
     def waiting_for_locks(self) -> int:
         return sum(self.lock_waits.values())
 
-    def bounded(self) -> "StoreActivity":
+    def bounded(self) -> StoreActivity:
         """Return a copy that is safe to store and print. Errors: ValueError, TypeError, AttributeError."""
         return StoreActivity(_bounded(self.connections), _bounded(self.lock_waits), _bounded(self.active))
 
     @classmethod
-    def from_json(cls, stored: Mapping[str, Any]) -> "StoreActivity":
+    def from_json(cls, stored: Mapping[str, Any]) -> StoreActivity:
         """Errors: ValueError, TypeError, LookupError, AttributeError."""
         parts = stored["connections"], stored["lock_waits"], stored.get("active", {})
         return cls(*({str(name): int(count) for name, count in part.items()} for part in parts))

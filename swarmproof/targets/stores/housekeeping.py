@@ -125,7 +125,7 @@ class Housekeeper:
         self._nodes = [node._replace(timeout_s=REQUEST_WITHIN_S) for node in nodes]
 
     @classmethod
-    def at(cls, url: str, mark: str = "", *, password: str = "", tls_ca: str = "") -> "Housekeeper":
+    def at(cls, url: str, mark: str = "", *, password: str = "", tls_ca: str = "") -> Housekeeper:
         """For a built-in store. Raises BadHost."""
         host, login = parse_store_host(url, password, tls_ca)
         kind = _class_for(host.scheme)

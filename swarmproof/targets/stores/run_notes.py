@@ -34,11 +34,11 @@ class RunNote(NamedTuple):
     written_at: float
 
     @classmethod
-    def now(cls, process: str) -> "RunNote":
+    def now(cls, process: str) -> RunNote:
         return cls(process_namespace(), process, time.time())
 
     @classmethod
-    def parse(cls, stored: object) -> "RunNote | None":
+    def parse(cls, stored: object) -> RunNote | None:
         """None for anything that swarmproof did not write."""
         text = stored.decode(errors="replace") if isinstance(stored, bytes) else stored
         if not isinstance(text, str) or not text.startswith(_PREFIX):
@@ -46,7 +46,7 @@ class RunNote(NamedTuple):
         try:
             fields = json.loads(text.removeprefix(_PREFIX))
             return cls(str(fields["namespace"]), str(fields["process"]), float(fields["written_at"]))
-        except (ValueError, TypeError, KeyError, RecursionError):
+        except ValueError, TypeError, KeyError, RecursionError:
             return None
 
     def __str__(self) -> str:

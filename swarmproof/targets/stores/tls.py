@@ -27,7 +27,7 @@ class Tls(NamedTuple):
     def __repr__(self) -> str:  # it may end up in a log
         return f"Tls({self.ca!r}, {self.cert!r}, verify={self.verify}, check_hostname={self.check_hostname})"
 
-    def context(self) -> "ssl.SSLContext":
+    def context(self) -> ssl.SSLContext:
         """A client context, shared by all connections: do not modify it. Raises ValueError for an unusable file."""
         return _context(self)
 
@@ -72,7 +72,7 @@ def split_tls(parameters: dict[str, str], *, by_scheme: bool, ca: str = "") -> t
 
 
 @functools.lru_cache(maxsize=16)  # loading the system's authorities takes tens of milliseconds
-def _context(tls: Tls) -> "ssl.SSLContext":
+def _context(tls: Tls) -> ssl.SSLContext:
     import ssl  # not earlier: gevent must patch it first
 
     try:

@@ -20,7 +20,7 @@ class Bank(Workload):
     needs: ClassVar = ("transfer", "balances")
     tasks: ClassVar = {"transfer": 3, "read": 1}
 
-    def __init__(self, user: "StoreBaseUser") -> None:
+    def __init__(self, user: StoreBaseUser) -> None:
         super().__init__(user)
         self._accounts: list[str] = []
 

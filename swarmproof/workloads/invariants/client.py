@@ -4,8 +4,6 @@ Whether a 404 is the expected answer or a mistyped path shows only in what the f
 therefore records how it is used: whether its status is looked at, compared with its actual value, or its body is read.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """`@invariant`: a function of the locustfile that checks the application's state after recovery."""
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 import sys
@@ -10,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, overload
 
 import gevent
 
@@ -42,7 +40,6 @@ from swarmproof.workloads.ledger.readers.reading import DRAIN_S, LedgerFinalRead
 if TYPE_CHECKING:
     from locust.env import Environment
 
-F = TypeVar("F", bound=Callable[..., Any])
 Login = Callable[[Any], Any]
 
 TIMEOUT_S: Final = 60.0
@@ -87,9 +84,9 @@ _LOAD_WATCH: Final = LoadWatch(_pages_to_compare)
 
 
 @overload
-def invariant(name: F) -> F: ...
+def invariant[F: Callable[..., Any]](name: F) -> F: ...
 @overload
-def invariant(
+def invariant[F: Callable[..., Any]](
     name: str | None = None,
     *,
     login: Login | None = None,
@@ -140,7 +137,7 @@ def invariant(
     if not _is_list_of_texts(shares):
         raise TypeError('@invariant: shares= takes a list of the names of variables, such as ["request_ids"]')
 
-    def declare(function: F) -> F:
+    def declare[F: Callable[..., Any]](function: F) -> F:
         title = getattr(function, "__name__", "") if name is None or name is function else name
         if not isinstance(title, str) or not title.strip() or not title.isprintable():
             raise ValueError('@invariant takes a name of one line, such as @invariant("stock is constant")')

@@ -163,9 +163,9 @@ class Writes:
     #: Packed; see `trace`.
     requests: list[str | None] = field(default_factory=list)
     outcomes: bytearray = field(default_factory=bytearray)
-    call_ns: "array[int]" = field(default_factory=lambda: array("q"))
+    call_ns: array[int] = field(default_factory=lambda: array("q"))
     #: `LARGEST` for an indeterminate write.
-    return_ns: "array[int]" = field(default_factory=lambda: array("q"))
+    return_ns: array[int] = field(default_factory=lambda: array("q"))
     #: Row and id, for retried writes that were assigned several ids.
     further_ids: list[tuple[int, str]] = field(default_factory=list)
     #: By ref, for writes with more than one attempt.

@@ -28,7 +28,7 @@ _SCHEMES: Final = ("http://", "https://", "grpc://", "grpcs://", *PROTOCOL_SCHEM
 _NO_VALUE: Final[Any] = object()
 
 #: By name, in the order of declaration: a ledger comes after the one that it follows.
-LEDGERS: Final[dict[str, "Ledger"]] = {}
+LEDGERS: Final[dict[str, Ledger]] = {}
 
 
 class Ledger:
@@ -71,7 +71,7 @@ class Ledger:
         login: Callable[[Any], Any] | None = None,
         host: str | None = None,
         within: str | float | timedelta | None = None,
-        follows: "Ledger | None" = None,
+        follows: Ledger | None = None,
         acknowledged: Any = (),
         refused: Any = (),
         entries: Callable[[Any], Iterable[Any]] | None = None,

@@ -62,7 +62,7 @@ class Lock(Workload):
     _takers: ClassVar[WeakSet[Any]] = WeakSet()
     _late: ClassVar[dict[Any, str]] = {}
 
-    def __init__(self, user: "StoreBaseUser") -> None:
+    def __init__(self, user: StoreBaseUser) -> None:
         super().__init__(user)
         self._can_write = "guarded_write" in user.methods_at(user.address(user.environment)[0])
 

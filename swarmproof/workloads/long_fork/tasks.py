@@ -29,7 +29,7 @@ class LongFork(Workload):
     #: By run the registers of each group.
     _groups: ClassVar[dict[str, list[list[str]]]] = {}
 
-    def __init__(self, user: "StoreBaseUser") -> None:
+    def __init__(self, user: StoreBaseUser) -> None:
         super().__init__(user)
         groups = self._groups.setdefault(user.keys.prefix, [])
         if not groups or len(groups[-1]) == GROUP:

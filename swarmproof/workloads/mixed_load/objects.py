@@ -52,7 +52,7 @@ class Interruptions:
         if not reply.ok:
             self.latest_s = time.monotonic()
 
-    def may_have_lost(self, created: "Created") -> bool:
+    def may_have_lost(self, created: Created) -> bool:
         """While requests still fail, a 404 may come from a proxy without a backend."""
         return self.is_over and created.seen_s < self.latest_s
 
@@ -75,7 +75,7 @@ class Created:
 class Reference(Placeholder):
     """In a request, a member of the shared object of another resource."""
 
-    target: "Objects"
+    target: Objects
     member: str | None
 
     def value(self, client: Any) -> Any:
@@ -93,7 +93,7 @@ class Objects:
 
     routes: Routes
     body: dict[str, Any]
-    parent: "Objects | None"
+    parent: Objects | None
     fields: Sequence[Field]
     holdings: Holdings
     interruptions: Interruptions
@@ -115,7 +115,7 @@ class Objects:
         self.routes.check_placeholders([reference.name for reference in self._references], in_body)
 
     @property
-    def referred(self) -> list["Objects"]:
+    def referred(self) -> list[Objects]:
         return [reference.target for reference in self._references]
 
     def ref(self, member: str | None = None) -> Reference:

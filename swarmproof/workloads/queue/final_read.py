@@ -72,7 +72,7 @@ class _Drain:
                 break
         final_reads.record_result(ends, serving, 1, self._reading)
 
-    def _empty(self, serving: Sequence["_Receiver"], *, waits: bool) -> None:
+    def _empty(self, serving: Sequence[_Receiver], *, waits: bool) -> None:
         lanes = [_Receiver(self, end.node, end.number) for end in serving for _ in range(RECEIVERS)]
         began = monotonic()
         self.progress.restart()

@@ -25,7 +25,7 @@ class Queue(Workload):
     tasks: ClassVar = {"send": 2, "receive": 1}
     split = staticmethod(split_value)
 
-    def __init__(self, user: "StoreBaseUser") -> None:
+    def __init__(self, user: StoreBaseUser) -> None:
         super().__init__(user)
         environment = user.environment
         environment.stop_timeout = max(environment.stop_timeout or 0.0, FINISH_WITHIN_S)

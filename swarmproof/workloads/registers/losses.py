@@ -33,8 +33,8 @@ class _Version:
     written_ns: int
     #: The last moment at which it, or a version built on it, is known to have existed.
     alive_ns: int
-    parent: "_Version | None" = None
-    children: list["_Version"] = field(default_factory=list)
+    parent: _Version | None = None
+    children: list[_Version] = field(default_factory=list)
 
 
 #: A transaction, the value that it read, and the version that it replaced that with.

@@ -46,7 +46,7 @@ class Exchange:
     return_ns: int = 0
 
     @classmethod
-    def of(cls, request: Request, response: Any, call_ns: int = 0) -> "Exchange":
+    def of(cls, request: Request, response: Any, call_ns: int = 0) -> Exchange:
         return_ns, text = time.monotonic_ns(), (response.content or b"").decode(errors="replace")
         return cls(request, response.status_code or 0, text, parsed(text), headers_of(response), call_ns, return_ns)
 
@@ -141,5 +141,5 @@ def parsed(text: Any) -> Any:
     """Return None for what is not JSON."""
     try:
         return json.loads(text)
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         return None

@@ -37,7 +37,7 @@ class Call:
             return parsed(data) if isinstance(data, str | bytes | bytearray) else None
         try:
             return json.loads(json.dumps(self.arguments.get("json")))
-        except (TypeError, ValueError):  # the client will say so
+        except TypeError, ValueError:  # the client will say so
             return None
 
     def members(self, endpoint: Endpoint | None) -> Any:
@@ -63,7 +63,7 @@ def encoded(given: Any) -> str:
     pairs = given.items() if isinstance(given, Mapping) else given if isinstance(given, list | tuple) else ()
     try:
         return urlencode([(name, value) for name, value in pairs if value is not None], doseq=True)
-    except (TypeError, ValueError):  # the client will say so
+    except TypeError, ValueError:  # the client will say so
         return ""
 
 

@@ -35,7 +35,7 @@ class Request:
         body = {"data": media.to_form(self.body)} if is_form else {"json": self.body}
         return {**body, "headers": dict(self.headers), "allow_redirects": False}
 
-    def if_match(self, etag: str) -> "Request":
+    def if_match(self, etag: str) -> Request:
         return replace(self, headers={**self.headers, "If-Match": etag}) if etag else self
 
 
@@ -144,7 +144,7 @@ class Endpoint:
         """Some frameworks also offer that type for the plain objects of a POST or PUT."""
         return self.method == "PATCH" and (self.json_patch or media.essence(self.media_type) == media.JSON_PATCH)
 
-    def at(self, path: str) -> "Endpoint":
+    def at(self, path: str) -> Endpoint:
         """Return a copy with that path."""
         return replace(self, route=f"{self.method} {path}")
 

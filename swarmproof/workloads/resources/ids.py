@@ -21,7 +21,7 @@ class IdSource(NamedTuple):
     name: str
 
     @classmethod
-    def parse(cls, text: str) -> "IdSource":
+    def parse(cls, text: str) -> IdSource:
         origin = next(origin for origin in Origin if text.startswith(origin.value))
         return cls(origin, text.removeprefix(origin.value))
 

@@ -120,7 +120,7 @@ def is_row_of(texts: Sequence[tuple[str, str]], created: Any, row: Any, *, needs
     return bool(found) and all(text in found or not (needs_all_texts or name in names) for name, text in texts)
 
 
-def prove_list(objects: "Objects") -> Endpoint:
+def prove_list(objects: Objects) -> Endpoint:
     """Return the list of the routes if it shows a new object under its id. Raises Unproved."""
     routes, subject = objects.routes, objects.create()
     assert routes.listing is not None

@@ -48,7 +48,7 @@ class Login(NamedTuple):
     is_http2: bool = False
 
     @classmethod
-    def of(cls, call: Call, response: Any, base_url: str) -> "Login":
+    def of(cls, call: Call, response: Any, base_url: str) -> Login:
         session, request = call.session, (getattr(response, "history", None) or [response])[0].request
         headers = {str(name).lower(): str(value) for name, value in request.headers.items()}
         if isinstance(session, requests.Session):
@@ -67,7 +67,7 @@ class Login(NamedTuple):
         verify = verify if isinstance(verify, bool) else str(verify)
         return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
 
-    def without(self, *endpoints: Endpoint | None) -> "Login":
+    def without(self, *endpoints: Endpoint | None) -> Login:
         """What is declared for one endpoint is no part of the login."""
         declared = list(filter(None, endpoints))
         headers = {name.lower() for endpoint in declared for name in endpoint.headers}

@@ -81,7 +81,7 @@ class Resource:
         races: bool = True,
         upserts: bool = True,
         name: str | None = None,
-        parent: "Mapping[str, str | Resource] | None" = None,
+        parent: Mapping[str, str | Resource] | None = None,
         removed_by: Sequence[str] = (),
         harmless: Sequence[str] = (),
     ) -> None:

@@ -24,7 +24,7 @@ class Change(NamedTuple):
     states: dict[str, tuple[Any, Any]]
 
     @classmethod
-    def between(cls, before: Any, after: Any) -> "Change":
+    def between(cls, before: Any, after: Any) -> Change:
         old, change = dict(members(before)), cls({}, {})
         for path, value in members(after):
             if is_object(value) or (former := old.get(path)) == value:

@@ -3,8 +3,6 @@
 Some applications, such as those on SQLite, refuse the second of two writes. With more users, writes overlap anyway.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final

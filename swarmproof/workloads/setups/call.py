@@ -1,7 +1,5 @@
 """Calls a setup's function, and explains its failure. In `swarmproof try`, each of its two parts is a step."""
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The client of a setup: that of a reader, in which every error status raises unless the script expects it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 import gevent

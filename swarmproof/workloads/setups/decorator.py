@@ -4,7 +4,7 @@ import inspect
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, overload
 
 from swarmproof.load.extension import attachment  # noqa: F401  (attaches itself, so that plain `locust` runs setups)
 from swarmproof.load.locust_adapter.frames import is_rerun
@@ -12,16 +12,14 @@ from swarmproof.load.setups.registry import SETUPS, Setup
 from swarmproof.workloads.ledger.readers.read_client import check_user_class
 from swarmproof.workloads.setups.call import Declaration, FunctionCall
 
-T = TypeVar("T")
-
 #: The globals of the module that declared each setup.
 _MODULES: Final[dict[str, dict[str, Any]]] = {}
 
 
 @overload
-def setup(function: Callable[..., Iterator[T]]) -> Setup[T]: ...
+def setup[T](function: Callable[..., Iterator[T]]) -> Setup[T]: ...
 @overload
-def setup(function: Callable[..., T]) -> Setup[T]: ...
+def setup[T](function: Callable[..., T]) -> Setup[T]: ...
 @overload
 def setup(*, host: str | None = None, user: type | None = None) -> Callable[[Callable[..., Any]], Setup[Any]]: ...
 def setup(function: Any = None, *, host: str | None = None, user: type | None = None) -> Any:

@@ -46,7 +46,7 @@ def write_new(kind: str, parent: Path) -> Written:
     return Written(kind, parent / name, files, main)
 
 
-def run(*command: str, directory: Path) -> "subprocess.CompletedProcess[str]":
+def run(*command: str, directory: Path) -> subprocess.CompletedProcess[str]:
     """With the installed packages only: without this repository on the path."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     return subprocess.run(

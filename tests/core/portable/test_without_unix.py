@@ -60,7 +60,7 @@ def portable_sources() -> dict[str, str]:
     return {name: path.read_text() for name, path in named.items() if not name.startswith(FOR_UNIX)}
 
 
-def python(*arguments: str) -> "subprocess.CompletedProcess[str]":
+def python(*arguments: str) -> subprocess.CompletedProcess[str]:
     command, environment = [sys.executable, *arguments], os.environ | WITHOUT_UNIX
     return subprocess.run(command, env=environment, cwd=ROOT, capture_output=True, text=True, timeout=240, check=False)
 

@@ -35,7 +35,7 @@ class Memory:
     profiled: set[str] = field(default_factory=set)
 
     @classmethod
-    def load(cls, path: Path) -> "Memory":
+    def load(cls, path: Path) -> Memory:
         return pickle.loads(path.read_bytes()) if path.exists() else cls()  # noqa: S301 - we wrote it
 
     def save(self, path: Path) -> None:

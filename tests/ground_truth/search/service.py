@@ -63,7 +63,7 @@ class Gateway:
     def answer(self, method, body):
         try:
             status, reply = 200, call(self._store_port, method, body)
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             status, reply = 503, b""
         log(method=method, order=body.decode(), status=status)
         return status, reply

@@ -72,7 +72,7 @@ class Answer(NamedTuple):
     has_unplanned_outage: bool
 
     @classmethod
-    def of(cls, verdict: Mapping[str, Any], schedule: Schedule) -> "Answer":
+    def of(cls, verdict: Mapping[str, Any], schedule: Schedule) -> Answer:
         """Read verdict.json. Limits are compared separately."""
         checks = {check["name"]: check for check in verdict["checks"]}
         verdicts = {check["verdict"] for name, check in checks.items() if name != "thresholds"}

@@ -31,7 +31,7 @@ class _Service(UserService):
 class User:
     """The methods that take time are generators, which yield how long the user waits."""
 
-    def __init__(self, world: "World", class_name: str = CLASS, *, is_followed: bool = True) -> None:
+    def __init__(self, world: World, class_name: str = CLASS, *, is_followed: bool = True) -> None:
         self.world, self.class_name, self.number = world, class_name, len(world.everyone)
         self.is_asleep, self.ending = False, None
         #: The outcome under which a failed request is recorded.

@@ -198,7 +198,7 @@ class GivingUp(Rounds, locust.HttpUser):
             sign, ending = os.environ["ABORT"].split()
             try:
                 raise ConnectionRefusedError if sign == "handled" else StopIteration
-            except (OSError, StopIteration):
+            except OSError, StopIteration:
                 logging.getLogger("script").log(logging.ERROR if sign == "logged" else logging.INFO, "stopping")
                 endings: dict[str, Any] = {"quit": self.environment.runner.quit, "exit": sys.exit, "stop": stop_user}
                 endings[ending]()

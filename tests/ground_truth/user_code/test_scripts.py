@@ -43,7 +43,7 @@ extended = pytest.mark.extended
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    server: "Server"
+    server: Server
 
     def do_GET(self) -> None:
         path, log = self.path.partition("?")[0], self.server.log

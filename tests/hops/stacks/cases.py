@@ -20,7 +20,7 @@ class Case:
     has_retries: bool = False
 
     @property
-    def twin(self) -> "Case":
+    def twin(self) -> Case:
         return Case(replace(self.stack, **self.fix), "")
 
 

@@ -49,7 +49,7 @@ class Load:
     def ns(self, at_s: float) -> int:
         return int((self.start_s + at_s) * 1e9)
 
-    def send(self, name: str, rate: float, fails: Curve = NEVER, takes: Curve = AT_ONCE, until_s: float = 0) -> "Load":
+    def send(self, name: str, rate: float, fails: Curve = NEVER, takes: Curve = AT_ONCE, until_s: float = 0) -> Load:
         for number in range(int((until_s or self.end_s) * rate)):
             at_s = (number + self.rng.random()) / rate
             call_ns, ended_s = self.ns(at_s), at_s + takes(at_s)

@@ -49,7 +49,7 @@ def require_namespaces() -> None:
 class Host:
     """One namespace. `clock_s`: how far its monotonic clock is ahead of the machine's."""
 
-    def __init__(self, network: "Network", name: str, number: int) -> None:
+    def __init__(self, network: Network, name: str, number: int) -> None:
         self._network = network
         self.name = name
         self.namespace = f"{network.prefix}-{name}"

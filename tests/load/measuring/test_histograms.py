@@ -45,7 +45,7 @@ class Turns:
     def __init__(self) -> None:
         self.ready = self.timed = 0
 
-    def __enter__(self) -> "Turns":
+    def __enter__(self) -> Turns:
         self._greenlets = [gevent.spawn(self._wait, "ready", 0), gevent.spawn(self._wait, "timed", 0.005)]
         return self
 

@@ -16,7 +16,7 @@ class Node:
 
     state, last_heartbeat_timestamp, handle_message = "running", None, None
 
-    def __init__(self, name: str, nodes: dict[str, "Node"], chance: random.Random) -> None:
+    def __init__(self, name: str, nodes: dict[str, Node], chance: random.Random) -> None:
         self._name, self._nodes, self._chance = name, nodes, chance
         nodes[name] = self
 

@@ -35,12 +35,12 @@ class Watched:
             assert not self.breaker.refuses()
             self.breaker.succeeded()
 
-    def opened(self) -> "Watched":
+    def opened(self) -> Watched:
         self.fail(FAILURES_TO_OPEN)
         assert self.breaker.state == OPEN
         return self
 
-    def half_opened(self) -> "Watched":
+    def half_opened(self) -> Watched:
         self.opened()
         self.now_s += RESET_S
         return self

@@ -14,7 +14,7 @@ TICK_NS = 1_000_000  # of gevent's own clock
 
 
 @pytest.fixture(params=["timerfd", "gevent"], autouse=True)
-def no_sleepers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> "dict[Hub, due_sleep.Sleepers]":
+def no_sleepers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> dict[Hub, due_sleep.Sleepers]:
     if request.param == "gevent":
         monkeypatch.setattr(due_timer, "libc", None)
     elif due_timer.libc is None:

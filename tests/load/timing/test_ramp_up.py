@@ -15,7 +15,7 @@ class Cycle:
         self.itself = self
 
 
-def abandoned_survivor() -> "weakref.ref[Cycle]":
+def abandoned_survivor() -> weakref.ref[Cycle]:
     cycle = Cycle()
     reference = weakref.ref(cycle)
     gc.collect(1)

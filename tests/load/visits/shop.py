@@ -24,7 +24,7 @@ class Connection:
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    server: "Shop"
+    server: Shop
 
     def handle(self) -> None:
         self.log = Connection(next(self.server.numbers), getattr(self.request, "session_reused", False))

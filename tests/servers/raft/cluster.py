@@ -196,7 +196,7 @@ class Cluster:
         try:
             with KvConnection(self.address(node), STATUS_DEADLINE_S) as connection:
                 return connection.call(KvRequest(kv.STATUS)).status
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return None
 
     def leader(self, but_not: int = 0) -> int:
@@ -239,7 +239,7 @@ class Cluster:
         def attempt() -> KvReply | None:
             try:
                 reply = self.call(node, KvRequest(kv.GET, key))
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 return None
             return reply if reply.result in (kv.OK, kv.NOT_FOUND) else None
 

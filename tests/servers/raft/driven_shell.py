@@ -121,7 +121,7 @@ class ShellClient:
 
     state = OPEN
 
-    def __init__(self, shell: "Shell") -> None:
+    def __init__(self, shell: Shell) -> None:
         self._shell = shell
         self._queued: list[Answered] = []
         self.replies: dict[int, KvReply] = {}

@@ -115,7 +115,7 @@ class HistoryClient:
             if connection is None:
                 connection = self._connections[node] = KvConnection(self._cluster.address(node), ATTEMPT_TIMEOUT_S)
             reply = connection.call(request)
-        except (OSError, EOFError):
+        except OSError, EOFError:
             self._disconnect(node)
             self._leader = self._rng.choice(self._cluster.ids)
             return None

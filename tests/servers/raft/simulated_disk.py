@@ -108,7 +108,7 @@ class SimulatedDisk:
         file = self._handles[handle]
         try:
             self._step(f"write {len(data)}")
-        except (Crashed, OSError):
+        except Crashed, OSError:
             file.data += data[: len(data) // 2]
             raise
         file.data += data

@@ -85,10 +85,10 @@ class _Version:
             self.functions[name] = self.functions.get(name, "") + ast.dump(node)
         self.statements = list(_statements(tree.body))
 
-    def functions_changed_since(self, old: "_Version") -> set[str]:
+    def functions_changed_since(self, old: _Version) -> set[str]:
         return {name for name, _ in old.functions.items() ^ self.functions.items()}
 
-    def names_changed_since(self, old: "_Version") -> set[str]:
+    def names_changed_since(self, old: _Version) -> set[str]:
         before, after = ([(name, ast.dump(node)) for name, node in version.statements] for version in (old, self))
         is_reordered = [part for part in before if part in after] != [part for part in after if part in before]
         return {name for name, _ in set(before) ^ set(after)} | ({MODULE} if is_reordered else set())

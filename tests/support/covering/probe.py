@@ -40,7 +40,7 @@ class Probes:
         try:
             cached, first_slot = self._index[short_name(path)][source_hash(loader.get_data(path))]
             return self._bind(marshal.loads(loader.get_data(cached)), path, first_slot)
-        except (KeyError, OSError):
+        except KeyError, OSError:
             return None
 
     def _bind(self, code: CodeType, path: str, first_slot: int) -> CodeType:

@@ -81,7 +81,7 @@ class Record:
             if not self.masks.get(name) and (mask := gone.get(name.partition(":")[2])):
                 self.masks[name] = mask
 
-    def only(self, tests: Iterable[str], functions: Iterable[str]) -> "Record":
+    def only(self, tests: Iterable[str], functions: Iterable[str]) -> Record:
         """Return this part, in an order that does not depend on that of the recordings."""
         bits = {test: 1 << place for place, test in enumerate(sorted(tests))}
         masks = {name: sum(bits.get(test, 0) for test in self.tests_of([name])) for name in functions}

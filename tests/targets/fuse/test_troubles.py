@@ -24,7 +24,7 @@ PAGE = 4096
 FIEMAP = 0xC020660B  # FS_IOC_FIEMAP of <linux/fs.h>
 
 
-def refused(what: int) -> "pytest.RaisesExc[OSError]":
+def refused(what: int) -> pytest.RaisesExc[OSError]:
     return pytest.raises(OSError, match=re.escape(f"[Errno {what}]"))
 
 

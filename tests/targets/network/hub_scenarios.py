@@ -232,7 +232,7 @@ def main(names):
         for name in names:
             try:
                 getattr(scenarios, name)()
-            except (Exception, pytest.fail.Exception):
+            except Exception, pytest.fail.Exception:
                 failures[name] = traceback.format_exc()
                 scenarios.hub.withdraw(1)
         scenarios.hub.stop()

@@ -189,7 +189,7 @@ class OneConnection:
         self.port: int = self._listener.getsockname()[1]
         self._thread = threading.Thread(target=self._run, daemon=True)
 
-    def __enter__(self) -> "OneConnection":
+    def __enter__(self) -> OneConnection:
         self._thread.start()
         return self
 

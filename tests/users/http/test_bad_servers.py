@@ -83,7 +83,7 @@ class _Endless:
         self._head, self._piece = head, piece
         self._thread = threading.Thread(target=self._serve, daemon=True)
 
-    def __enter__(self) -> "_Endless":
+    def __enter__(self) -> _Endless:
         self._thread.start()
         return self
 

@@ -1,10 +1,10 @@
 """Compressed bodies: whole, broken, cut off, and of a few bytes that mean many."""
 
 import gzip
-import sys
 import tracemalloc
 import zlib
 from collections.abc import Callable, Iterable
+from compression import zstd
 from typing import Any
 
 import brotli
@@ -18,11 +18,6 @@ from swarmproof.users.http.messages.decoding import decode, decoder_of, pieces
 from swarmproof.users.http.streams import Stream
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 TEXT = b"a fine text " * 50
 PACK: dict[str, Callable[[bytes], bytes]] = {

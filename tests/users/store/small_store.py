@@ -56,7 +56,7 @@ class AsyncioClient:
         self._reader, self._writer = reader, writer
 
     @classmethod
-    async def connect(cls, host: str, port: int) -> "AsyncioClient":
+    async def connect(cls, host: str, port: int) -> AsyncioClient:
         return cls(*await asyncio.open_connection(host, port))
 
     async def ask(self, *request: Any) -> Any:

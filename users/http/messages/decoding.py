@@ -1,19 +1,14 @@
 """Compressed bodies: gzip, deflate, brotli, zstd; whole ones, and in pieces while they come."""
 
-import sys
 import zlib
 from collections.abc import Iterator
+from compression import zstd
 from itertools import chain
 from typing import Any, Final, Protocol
 
 import brotli
 
 from swarmproof.users.http.failures import TooLarge, Undecodable
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 # A few bytes may be compressed from gigabytes of zeros: so many are unpacked at a time.
 _STEP_BYTES: Final = 1_048_576
@@ -175,7 +170,7 @@ def pieces(decoder: Decoder, data: bytes) -> Iterator[bytes]:
         while piece:
             yield piece
             piece = decoder.feed(b"")
-    except (zlib.error, brotli.error, zstd.ZstdError, EOFError):
+    except zlib.error, brotli.error, zstd.ZstdError, EOFError:
         raise Undecodable("the body is not compressed as its Content-Encoding says") from None
 
 

@@ -128,7 +128,7 @@ class Encoder:
         self._id_header = id_header
         self.end = end_of_head(id_header)
 
-    def with_base(self, base: Base) -> "Encoder":
+    def with_base(self, base: Base) -> Encoder:
         """The same settings for another host."""
         return encoder_for(base, self._default_headers, self._id_header, self._through_proxy)
 

@@ -58,7 +58,7 @@ def add_time(metric: str, took_ns: int) -> None:
 
 def connect(
     endpoint: Endpoint, terms: Terms, timeout_s: float, protocols: Sequence[str] = ()
-) -> "tuple[_socket.socket, TlsFilter | None]":
+) -> tuple[_socket.socket, TlsFilter | None]:
     """One attempt, which adds to the metrics `connect` and `tls`. Blocks this greenlet only. Raises ConnectFailed."""
     tunnel = partial(_ask_proxy, endpoint.address) if terms.proxy is not None and endpoint.tls else None
     context = terms.context() if endpoint.tls else None

@@ -77,7 +77,7 @@ class HttpConnection(Connection):
         sock, tls = connect(self.endpoint, self.terms, timeout_s)
         self._start(sock, tls, self.new_reader())
 
-    def _start(self, raw: "_socket.socket", tls: TlsFilter | None, session: Session) -> None:
+    def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
         super()._start(raw, tls, session)
         self.session.pending = self._pending
         self.peer = peer_of(raw)

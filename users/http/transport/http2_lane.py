@@ -61,7 +61,7 @@ class Lanes:
     def new(self) -> HttpConnection:
         return cast("HttpConnection", Lane(self.multiplexer, self._terms, self._endpoint.tls))
 
-    def _dial(self, timeout_s: float) -> "tuple[_socket.socket, TlsFilter | None]":
+    def _dial(self, timeout_s: float) -> tuple[_socket.socket, TlsFilter | None]:
         endpoint = self._endpoint
         if not self._is_http1:
             sock, tls = connect(endpoint, self._terms, timeout_s, ("h2", "http/1.1"))

@@ -45,7 +45,7 @@ def context_from(factory: Factory, ca_file: str, *, insecure: bool | None) -> Ca
 def _takes_cafile(factory: Factory) -> bool:
     try:
         inspect.signature(factory).bind(cafile="")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

@@ -1,7 +1,5 @@
 """The base class of a workload's tasks. Importing it does not import Locust, so a plugin can be a single module."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Final

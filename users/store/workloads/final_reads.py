@@ -1,7 +1,5 @@
 """The end of most workloads: read everything at every node. Like `base`, it can be imported without Locust."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol, Unpack
 

@@ -33,7 +33,7 @@ class Url(NamedTuple):
     rest: str
 
     @classmethod
-    def parse(cls, text: str, what: str) -> "Url":
+    def parse(cls, text: str, what: str) -> Url:
         try:
             parts = urlsplit(text)
         except ValueError:

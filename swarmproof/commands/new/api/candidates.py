@@ -43,7 +43,7 @@ class Candidate:
     delete: Declared | None = None
     listing: Declared | None = None
     #: The resource whose object fills the placeholders of `scope`.
-    parent: "Candidate | None" = field(default=None, repr=False)
+    parent: Candidate | None = field(default=None, repr=False)
     skipped: Skip | None = None
     #: What the description's collections are called, as `noun` returns it.
     nouns: Collection[str] = field(default=(), repr=False)
@@ -221,7 +221,7 @@ class _Draft:
                 for parameter in parameters_of(self._description, route.operation, "query", "header"):
                     yield text(parameter.get("name"))
 
-    def find_parent(self, by_shape: Mapping[str, "_Draft"]) -> None:
+    def find_parent(self, by_shape: Mapping[str, _Draft]) -> None:
         if scope := self.candidate.scope:
             before = named_like(self._create.path, self._item).partition(f"{{{scope[-1]}}}")[0]
             parent = by_shape.get(shape_of(before + "{id}"))
@@ -231,7 +231,7 @@ class _Draft:
             if parent and is_above and sorted(parent._values.values()) == fixed:
                 self.parent, self.candidate.parent = parent, parent.candidate
 
-    def lineage(self) -> list["_Draft"]:
+    def lineage(self) -> list[_Draft]:
         """Return it and its ancestors."""
         found = [self]
         while parent := found[-1].parent:

@@ -223,7 +223,7 @@ class Discovery:
             subject = objects.create()
             sent, shown = subject.edits.created, subject.read.document
             return Places(sent, shown, objects.routes.id_paths).learn(field, shown, value_at(sent, field.name))
-        except (Unproved, Unusable):
+        except Unproved, Unusable:
             return False
         finally:
             objects.clean_up()

@@ -34,9 +34,9 @@ class OwnObject:
     kind: str
     created: Exchange
     tokens: set[str]
-    parent: "OwnObject | None" = None
+    parent: OwnObject | None = None
     #: Its parent, and the objects whose ids it was sent.
-    needs: set["OwnObject"] = field(default_factory=set)
+    needs: set[OwnObject] = field(default_factory=set)
     #: Empty until a read has found it.
     path: str = ""
     shown: Any = None
@@ -49,7 +49,7 @@ class OwnObject:
         """Whether it has outlasted its deletion, or was never found."""
         return not self.path or (self.should_be_gone and self.state is State.OURS)
 
-    def lineage(self) -> Iterator["OwnObject"]:
+    def lineage(self) -> Iterator[OwnObject]:
         yield self
         yield from self.parent.lineage() if self.parent else ()
 

@@ -41,7 +41,7 @@ def allows(pattern: str, text: str) -> bool:
     """A pattern that is not understood allows everything: the server will say what it refuses."""
     try:
         return bool(_Matcher(text).ends(_parse(pattern), set(range(len(text) + 1))))
-    except (_Unsupported, RecursionError):
+    except _Unsupported, RecursionError:
         return True
 
 
@@ -52,7 +52,7 @@ def shapes(pattern: str, max_chars: int) -> list[list[str]]:
     for repeats in _REPEATS:
         try:
             shape = list(_outline(_parse(pattern), repeats, iter(range(10 * max_chars))))
-        except (_Unsupported, RecursionError):
+        except _Unsupported, RecursionError:
             continue
         if 0 < len(shape) <= max_chars and all(shape) and shape not in found:
             found.append(shape)
@@ -71,7 +71,7 @@ def _parse(pattern: str) -> Any:
     with warnings.catch_warnings(action="ignore"):
         try:
             return importlib.import_module("re._parser").parse(pattern)
-        except (re.error, OverflowError, ValueError):
+        except re.error, OverflowError, ValueError:
             raise _Unsupported from None
 
 

@@ -49,7 +49,7 @@ class Recipe:
     unsent: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
-    def described(cls, candidate: Candidate, ids: Mapping[str, str]) -> "Recipe":
+    def described(cls, candidate: Candidate, ids: Mapping[str, str]) -> Recipe:
         """Return what the description suggests, before anything is learned."""
         delete, listing = (given.endpoint if given else None for given in (candidate.delete, candidate.listing))
         return cls(candidate, candidate.creates[0].endpoint, {}, ids, delete, listing)

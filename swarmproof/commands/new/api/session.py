@@ -180,7 +180,7 @@ def needs_login(evidence: str, *, has_login: bool) -> NewFilesError:
 class OwnApi(Api):
     """The requests to one resource. `exchanges` keeps them as evidence."""
 
-    def __init__(self, session: "OwnSession", routes: Routes, needs: Needs) -> None:
+    def __init__(self, session: OwnSession, routes: Routes, needs: Needs) -> None:
         super().__init__(session, session.origin + session.prefix)
         self._guard, self._routes, self._needs = session, routes, needs
         self.exchanges: list[Exchange] = []
@@ -374,13 +374,13 @@ class OwnSession:
         own.path, own.shown, own.state = read.path, read.document, State.OURS
         self._objects[read.path] = own
 
-    def sibling(self) -> "OwnSession":
+    def sibling(self) -> OwnSession:
         """Return a session for another thread. Pass it to `adopt` afterwards."""
         other = OwnSession(self.origin, self._login)
         other.prefix, other.may_write, other._earlier_tokens = self.prefix, self.may_write, set(self._earlier_tokens)
         return other
 
-    def adopt(self, other: "OwnSession") -> None:
+    def adopt(self, other: OwnSession) -> None:
         """Take over what a sibling has to delete or to report."""
         self.requests += other.requests
         self._inventory.unlocated += other.unlocated

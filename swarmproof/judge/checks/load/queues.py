@@ -60,7 +60,7 @@ class Shortage(NamedTuple):
         return Message(f"the queue {self.queue} had no row for {part}", advice_on_queue(self.queue, self.classes))
 
 
-def observations_of_queues(case: "Case") -> Iterator[Observation]:
+def observations_of_queues(case: Case) -> Iterator[Observation]:
     accounts, reported = _accounts(case), set()
     for queue in case.info.load.queues:
         uses = {name: account.queues[queue.name] for name, account in accounts.items() if queue.name in account.queues}
@@ -81,7 +81,7 @@ def observations_of_queues(case: "Case") -> Iterator[Observation]:
             yield Observation.from_message(EMPTY_QUEUE, shortage.queue, shortage.why)
 
 
-def why_starved(case: "Case") -> Message | None:
+def why_starved(case: Case) -> Message | None:
     """Say that a lack of rows spared the server a part of its load, so that no threshold was really tested."""
     for shortage in _shortages(case):
         if shortage.is_missing_load and not is_tolerated(case.info, EMPTY_QUEUE_TOLERANCE, shortage.queue):
@@ -89,7 +89,7 @@ def why_starved(case: "Case") -> Message | None:
     return None
 
 
-def is_held_by_queue(case: "Case", group: LoadGroup) -> bool:
+def is_held_by_queue(case: Case, group: LoadGroup) -> bool:
     """Whether a queue is the reason for the work that a group started late or never. `Shortage` then counts that."""
     return (shortage := _shortage_of(case, group)) is not None and shortage.has_held_users
 
@@ -102,15 +102,15 @@ def _if_intended(queue: str) -> str:
     return f"if that is intended, add {tolerate_options(EMPTY_QUEUE_TOLERANCE, [queue])}"
 
 
-def _accounts(case: "Case") -> dict[str, ClassAccount]:
+def _accounts(case: Case) -> dict[str, ClassAccount]:
     return case.latency.evidence.load.classes if case.latency else {}
 
 
-def _shortages(case: "Case") -> Iterator[Shortage]:
+def _shortages(case: Case) -> Iterator[Shortage]:
     return filter(None, (_shortage_of(case, group) for group in case.info.load.profile.groups))
 
 
-def _shortage_of(case: "Case", group: LoadGroup) -> Shortage | None:
+def _shortage_of(case: Case, group: LoadGroup) -> Shortage | None:
     if not (case.latency and (group.rate or group.iterations)):
         return None
     takers = Takers(case.latency, case.info.load, group)

@@ -71,7 +71,7 @@ class Diverted:
     undeclared: list[str]
 
     @classmethod
-    def of(cls, samples: Samples, info: RunInfo) -> "Diverted | None":
+    def of(cls, samples: Samples, info: RunInfo) -> Diverted | None:
         """Return None if there are none."""
         evidence = samples.store.evidence
         recorded, is_named = dict(recorded_diversions(evidence)), _named_request(samples) is not None

@@ -197,7 +197,7 @@ def _counts_waits(load: LoadInfo, limit: Limit, user_class: str) -> bool:
     return load.is_open and not load.unscheduled_classes and not (load.rate_counts == TASKS and limit.operation)
 
 
-def outnumbered_waits(case: "Case", samples: Samples) -> str:
+def outnumbered_waits(case: Case, samples: Samples) -> str:
     """For `not_checked`: long waits that ended, but left too few samples to miss the limit; "" without any."""
     load, limit, info = case.info.load, samples.limit, samples.info
     if not limit.bounds_waits or limit.statistic.is_greatest or (info and info.kind == METRIC):

@@ -56,7 +56,7 @@ class Samples:
     selection: Selection | None = None
 
     @classmethod
-    def of(cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> "Samples | None":
+    def of(cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> Samples | None:
         """Return None if the limit's name refers to nothing, or to something that it does not fit.
 
         For `*`, return the samples of the name with the worst figure.
@@ -75,7 +75,7 @@ class Samples:
     @classmethod
     def _named(
         cls, store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None
-    ) -> "Samples | None":
+    ) -> Samples | None:
         info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
         if limit.operation is not None and (not (info or request) or why_inapplicable(store, limit)):
             return None
@@ -88,9 +88,7 @@ class Samples:
         return cls(store, limit, stretches, load, info, request, refusals, raised, pushes)
 
     @classmethod
-    def _selected(
-        cls, selection: Selection, limit: Limit, stretches: Sequence[Stretch], load: Span | None
-    ) -> "Samples":
+    def _selected(cls, selection: Selection, limit: Limit, stretches: Sequence[Stretch], load: Span | None) -> Samples:
         store, limit = selection.store, replace(limit, operation=selection.request)
         if selection.is_task or selection.request or not (samples := cls._named(store, limit, stretches, load)):
             return cls(store, limit, stretches, load, None, selection.request, {}, {}, {}, selection)
@@ -115,10 +113,10 @@ class Samples:
         stage = self.limit.stage
         return stage if stage and stage.weights and list(self.stretches) == [stage.seconds] else None
 
-    def within(self, *stretches: Stretch) -> "Samples":
+    def within(self, *stretches: Stretch) -> Samples:
         return replace(self, stretches=stretches)
 
-    def windows(self) -> Iterable["Samples"]:
+    def windows(self) -> Iterable[Samples]:
         """Return the parts that must each keep the limit."""
         if self.limit.window_s is None:
             return [self] if self.stretches else []

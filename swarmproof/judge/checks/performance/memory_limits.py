@@ -37,7 +37,7 @@ class _Instance:
         self.last_s, self.peak_bytes = at_s, max(self.peak_bytes, memory_bytes)
 
 
-def evaluate_memory(case: "Case", limit: Limit) -> Result:
+def evaluate_memory(case: Case, limit: Limit) -> Result:
     """One sample can show that the peak is above a bound. That it is below takes samples of the whole load."""
     instances = [
         _Instance(member, MAX_POD_GAP_S if target.kind == "kubernetes" else MAX_GAP_S)
@@ -60,7 +60,7 @@ def evaluate_memory(case: "Case", limit: Limit) -> Result:
     return Result(peak_bytes, holds, Message(limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else "")))
 
 
-def _read_samples(case: "Case", instances: list[_Instance]) -> str:
+def _read_samples(case: Case, instances: list[_Instance]) -> str:
     """Add the samples of the load to the instances. Returns why they cannot be trusted, or ""."""
     start_ns, end_ns = case.start_ns, case.info.load.end_ns
     if case.run is None or not end_ns:

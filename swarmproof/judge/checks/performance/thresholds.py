@@ -60,7 +60,7 @@ NAME = "thresholds"
 _OWN = "the locustfile's own"
 
 
-def assess(case: "Case") -> Assessment:
+def assess(case: Case) -> Assessment:
     from swarmproof.judge.checks.load.schedules import why_throttled  # Locust does not need these
     from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
 
@@ -138,7 +138,7 @@ def assess(case: "Case") -> Assessment:
     return Assessment(NAME, [finding], evidence, examined=examined, not_checked=omitted, observations=observations)
 
 
-def _empty_in(case: "Case", limit: Limit, of_run: Sequence[EmptyArrivals]) -> list[EmptyArrivals]:
+def _empty_in(case: Case, limit: Limit, of_run: Sequence[EmptyArrivals]) -> list[EmptyArrivals]:
     """Return the classes whose arrivals without a request concern this limit."""
     store = case.latency or LatencyStore()
     empty = list(empty_arrivals(store, case.info, limit.stage.seconds)) if limit.stage else of_run
@@ -146,35 +146,35 @@ def _empty_in(case: "Case", limit: Limit, of_run: Sequence[EmptyArrivals]) -> li
     return [one for one in empty if any(one.concerns(store, part) for part in parts)]
 
 
-def _with_missing_failover(case: "Case", finding: Finding) -> Finding:
+def _with_missing_failover(case: Case, finding: Finding) -> Finding:
     from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover  # Locust does not need it
 
     return finding.with_diagnosis(USE_ALL_NODES) if faults_without_failover(case) else finding
 
 
-def _was_stopped_before_its_fault(case: "Case", limit: Limit) -> bool:
+def _was_stopped_before_its_fault(case: Case, limit: Limit) -> bool:
     awaits_fault = limit.phase or (limit.statistic.is_of_outages and (case.faults or case.info.planned_faults))
     return bool(awaits_fault and case.info.interrupted) and not any(fault.chosen for fault in case.faults)
 
 
-def limited_failures(case: "Case") -> set[str | None]:
+def limited_failures(case: Case) -> set[str | None]:
     """Return the request names whose failures a threshold limits after the warm-up; None stands for all names."""
     return _names_of(case, filter(_can_be_missed, _failure_limits(case)))
 
 
-def accepted_failures(case: "Case") -> set[str | None]:
+def accepted_failures(case: Case) -> set[str | None]:
     """Return the request names whose `fail_ratio` threshold was met; None stands for all names."""
     return _names_of(case, (limit for limit in _on_requests(case) if _result_of(case, limit).holds))
 
 
-def misses_time_limit(case: "Case") -> bool:
+def misses_time_limit(case: Case) -> bool:
     """Whether measured times break an upper limit."""
     stored = (limit for limit in limits.stored_limits(case.info.all_thresholds) if isinstance(limit, Limit))
     results = (_result_of(case, limit) for limit in stored if limit.accepts_times and limit.is_upper)
     return any(result.holds is False and result.measured is not None for result in results)
 
 
-def limited_seconds(case: "Case", failure: TaskFailure) -> list[Stretch]:
+def limited_seconds(case: Case, failure: TaskFailure) -> list[Stretch]:
     """Return the periods in which an upper limit on `fail_ratio` counts such a failed request."""
     whole, found = case.latency or LatencyStore(), []
     for written in _failure_limits(case, of_phases=True):
@@ -188,7 +188,7 @@ def _can_be_missed(limit: Limit) -> bool:
     return limit.value < 1 if limit.is_upper else not limit.holds(0)
 
 
-def _on_requests(case: "Case") -> list[Limit]:
+def _on_requests(case: Case) -> list[Limit]:
     """Leave out the limits on a whole class or task, which can be met although one of its requests always fails."""
     store = case.latency or LatencyStore()
     selections = ((limit, selectors.selection_of(store, limit.operation)) for limit in _failure_limits(case))
@@ -197,7 +197,7 @@ def _on_requests(case: "Case") -> list[Limit]:
     ]
 
 
-def _failure_limits(case: "Case", *, of_phases: bool = False) -> list[Limit]:
+def _failure_limits(case: Case, *, of_phases: bool = False) -> list[Limit]:
     found: list[Limit] = []
     for limit in limits.stored_limits(case.info.all_thresholds):
         if isinstance(limit, Limit) and limit.statistic.counts_failures and (of_phases or limit.phase is None):
@@ -205,7 +205,7 @@ def _failure_limits(case: "Case", *, of_phases: bool = False) -> list[Limit]:
     return found
 
 
-def _names_of(case: "Case", chosen: Iterable[Limit]) -> set[str | None]:
+def _names_of(case: Case, chosen: Iterable[Limit]) -> set[str | None]:
     store = case.latency or LatencyStore()
     return selectors.covered_requests(store, [limit.operation for limit in chosen])
 
@@ -215,26 +215,26 @@ def limits_of(facts: dict[str, Any]) -> dict[str, str]:
     return dict(RunInfo.from_json(facts).all_thresholds)
 
 
-def evaluate(case: "Case", left: str, right: str) -> tuple[float | None, bool, str]:
+def evaluate(case: Case, left: str, right: str) -> tuple[float | None, bool, str]:
     """The measured value, whether it keeps the limit, and one line of text. Errors: ThresholdError."""
     measured, holds, message, *_ = _result_of(case, limit := limits.parse(left, right))
     is_misleading = holds is None and measured is not None and limit.holds(measured)
     return None if is_misleading else measured, bool(holds), message.text
 
 
-def _located(case: "Case", limit: Limit) -> Limit | Result:
+def _located(case: Case, limit: Limit) -> Limit | Result:
     query = query_named(limit, case.info.stored_plan.prometheus.queries)
     if query and is_whole_name(limit, query):
         return limit
     return locate(case.latency or LatencyStore(), case.info.load, limit, is_interrupted=bool(case.info.interrupted))
 
 
-def _result_of(case: "Case", limit: Limit) -> Result:
+def _result_of(case: Case, limit: Limit) -> Result:
     located = _located(case, limit)
     return located if isinstance(located, Result) else unless_cut(located, _result_by_subject(case, located))
 
 
-def _result_by_subject(case: "Case", limit: Limit) -> Result:
+def _result_by_subject(case: Case, limit: Limit) -> Result:
     if limit.statistic.is_of_service:
         return evaluate_memory(case, limit)
     if query := query_named(limit, case.info.stored_plan.prometheus.queries):
@@ -255,7 +255,7 @@ def _result_by_subject(case: "Case", limit: Limit) -> Result:
     return result
 
 
-def _result_of_query(case: "Case", limit: Limit, name: str) -> Result:
+def _result_of_query(case: Case, limit: Limit, name: str) -> Result:
     whole = case.latency or LatencyStore()
     span = _period_of(whole, limit).span()
     period = query_period(span, case.info, case.faults_and_spikes, limit.phase)
@@ -278,7 +278,7 @@ def _period_of(whole: LatencyStore, limit: Limit) -> LatencyStore:
     return whole.measured() if limit.phase in (None, BEFORE) else whole
 
 
-def _result_of_samples(case: "Case", work_of_run: Callable[[], PlannedWork], limit: Limit) -> Result:
+def _result_of_samples(case: Case, work_of_run: Callable[[], PlannedWork], limit: Limit) -> Result:
     whole, name = case.latency or LatencyStore(), limit.operation
     store = selectors.store_for(_period_of(whole, limit), name)
     samples = Samples.of(store, limit, stretches_for(case.faults_and_spikes, limit, _whole(store)), store.span())
@@ -361,7 +361,7 @@ def _step_for_slow_requests(store: LatencyStore, load: LoadInfo, limit: Limit, r
     return f"see in the report's timeline when {name} was slow, and {LOOK_UP_SLOW}"
 
 
-def _step_for_failures(case: "Case", samples: Samples, share: float) -> str:
+def _step_for_failures(case: Case, samples: Samples, share: float) -> str:
     from swarmproof.judge.outages.reconnects import is_overloaded  # Locust does not need it
 
     if case.latency and names.is_only_of_listeners(case.latency, samples.request):
@@ -371,7 +371,7 @@ def _step_for_failures(case: "Case", samples: Samples, share: float) -> str:
     return see_failures(share, has_faults=bool(case.faults))
 
 
-def _unreported_wait_s(case: "Case", samples: Samples) -> float:
+def _unreported_wait_s(case: Case, samples: Samples) -> float:
     """For `max`: how long users were blocked, if their requests ceased then. Other waits may be for a push."""
     limit, blocked_s = samples.limit, case.latency.evidence.longest_blocked_s if case.latency else 0.0
     is_of_a_part = limit.phase or limit.stage or samples.info or samples.selection

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 _OF_FAILURES = ("failures", OVERLOAD)
 
 
-def limits_by_class(case: "Case", limit: Limit) -> dict[str, Limit]:
+def limits_by_class(case: Case, limit: Limit) -> dict[str, Limit]:
     """Return the same limit on each class that sent requests, had no fault, and has no tolerance for its failures."""
     accounts = case.latency.evidence.load.classes if case.latency else {}
     faults = [fault for fault in case.faults_and_spikes if fault.chosen or fault.took_effect]
@@ -32,7 +32,7 @@ def limits_by_class(case: "Case", limit: Limit) -> dict[str, Limit]:
     }
 
 
-def _tolerated_failures(case: "Case") -> set[str | None]:
+def _tolerated_failures(case: Case) -> set[str | None]:
     """Return the request names whose failures the user tolerates. None stands for all."""
     from swarmproof.judge.observations.accounting import Accounting  # a load does not need it
 
@@ -44,7 +44,7 @@ def _is_excused(account: ClassAccount, tolerated: set[str | None]) -> bool:
     return bool(failed) and (None in tolerated or failed <= tolerated)
 
 
-def result_without_faults(case: "Case", limit: Limit, result_of: Callable[[Limit], Result]) -> Result:
+def result_without_faults(case: Case, limit: Limit, result_of: Callable[[Limit], Result]) -> Result:
     """Return the result of the worst class. `result_of` evaluates a limit on one class."""
     results = {name: result_of(one) for name, one in limits_by_class(case, limit).items()}
     # A class whose only requests were cut off by the end of the load has no ratio.

@@ -12,8 +12,6 @@ none of these: a plain load test                         no       no
 A plain load test stays unrecorded, so that replacing Locust's `FastHttpUser` with ours creates no files.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.final_reading import declared_reads

@@ -3,8 +3,6 @@
 The conclusion has a process of its own: it must not be patched by gevent, nor block the heartbeats of a master.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import subprocess

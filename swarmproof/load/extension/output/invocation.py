@@ -1,7 +1,5 @@
 """Adds to `invocation` of run.json what only Locust knows: its options, and the changes in the start form."""
 
-from __future__ import annotations
-
 import argparse
 import ast
 import re

@@ -1,7 +1,5 @@
 """Collects entries for the part `load` of run.json from Locust's options and the recorded latencies."""
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import TYPE_CHECKING, Any

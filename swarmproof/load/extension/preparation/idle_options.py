@@ -4,8 +4,6 @@ A `Load` without an effect is always refused, because another load would be sent
 threshold on a class or task that the test does not have.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any

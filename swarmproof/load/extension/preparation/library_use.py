@@ -1,7 +1,5 @@
 """Decides whether the extension takes part in a program that uses Locust as a library."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from swarmproof.load.control import fast_requests

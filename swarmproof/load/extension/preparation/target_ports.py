@@ -23,7 +23,7 @@ def listening_places(pids: Collection[int]) -> set[tuple[str, int]]:
             family |= {child.pid for child in psutil.Process(pid).children(recursive=True)}
     try:
         sockets = psutil.net_connections("tcp") if family else []
-    except (psutil.Error, OSError):  # macOS shows the table only to root
+    except psutil.Error, OSError:  # macOS shows the table only to root
         return set()
     listeners = defaultdict(list)
     for one in sockets:

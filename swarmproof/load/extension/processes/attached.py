@@ -1,7 +1,5 @@
 """The extension of a Locust environment. Lower floors use `COMMANDER` of `control.environment_state`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.locust_adapter.environment.state import EnvironmentState

@@ -1,7 +1,5 @@
 """What a master or local runner does after the load of a test: the final reads, the verdict and the exit code."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext

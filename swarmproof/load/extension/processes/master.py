@@ -427,7 +427,7 @@ class Commander(RunExtension):
             self._shutdown.finish(prints_summary=not self.supervised)
 
 
-def _watch_for_aborts(run: RunDirectory) -> "Watch | None":
+def _watch_for_aborts(run: RunDirectory) -> Watch | None:
     """Return None if no threshold can abort the test, which then starts without importing their measurement."""
     facts = read_run_info(run).to_json()
     if not any(limit.aborts for limit in thresholds.valid_limits(facts)):

@@ -161,7 +161,7 @@ class SetupPhase:
             try:
                 with self._announced(f"cleaning up {name}"):
                     call.clean_up()
-            except (KeyboardInterrupt, GreenletExit):
+            except KeyboardInterrupt, GreenletExit:
                 self._to_clean_up.clear()
                 self._say(f"the clean-up was interrupted in {name}, so data may remain", logging.WARNING)
                 raise

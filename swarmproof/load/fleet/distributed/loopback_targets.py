@@ -1,7 +1,5 @@
 """Detects workers on other machines that would send a loopback target's load to their own 127.0.0.1."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import socket

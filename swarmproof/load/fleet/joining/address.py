@@ -16,7 +16,7 @@ class MasterAddress(NamedTuple):
     port: int = MASTER_PORT
 
     @classmethod
-    def parse(cls, text: str) -> "MasterAddress":
+    def parse(cls, text: str) -> MasterAddress:
         """Read HOST, HOST:PORT, IPV6 or [IPV6]:PORT. Raises TargetError."""
         with suppress(ValueError):
             return cls(str(ipaddress.IPv6Address(text)))

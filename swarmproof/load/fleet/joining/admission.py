@@ -1,7 +1,5 @@
 """A master's side of joining: it answers `swarmproof worker`, and decides which workers Locust hears from."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable
@@ -87,7 +85,7 @@ class Admission:
             return bool(message.type != messages.INTRODUCTION)  # a waiting worker repeats it
         try:
             return self._allows_newcomer(worker, message.type, message.data)
-        except (KeyError, TypeError, ValueError, AttributeError):
+        except KeyError, TypeError, ValueError, AttributeError:
             NOTICES.show(f"ignored an invalid message from {_host_of(worker)}; install the same swarmproof there")
             return False
 

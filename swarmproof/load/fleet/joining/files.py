@@ -176,7 +176,7 @@ class _Choice:
         self._roots |= dict.fromkeys([root] if root else [])
         try:
             tree = ast.parse(file.read_bytes())
-        except (OSError, SyntaxError, ValueError):
+        except OSError, SyntaxError, ValueError:
             return  # a compiled module; or Locust reports it
         self._variables.update(variables_in(tree))
         self.packages.update(name for name in top_level_imports(tree) if not self._is_in_project(name))

@@ -1,7 +1,5 @@
 """Describes the script of a Locust process, and compares a worker's with the master's."""
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import suppress
 from importlib import resources

@@ -48,7 +48,7 @@ def _head_of(data: Any) -> bytes:
         return data[:_MAX_BYTES]
     try:
         return bytes(memoryview(data).cast("B")[:_MAX_BYTES])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return b""
 
 

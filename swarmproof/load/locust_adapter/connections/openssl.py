@@ -101,7 +101,7 @@ def _memory_reader() -> Iterator[Callable[[int], int | None]]:
         def word_at(address: int) -> int | None:
             try:
                 count = sink.write((c_char * _WORD_BYTES).from_address(address))
-            except (OSError, OverflowError):
+            except OSError, OverflowError:
                 return None
             return int.from_bytes(source.read(count), sys.byteorder)
 
@@ -115,7 +115,7 @@ def load_openssl() -> OpenSSL:
         raise Unsupported("this Python", "is not CPython")
     try:
         return OpenSSL()
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         raise Unsupported("this Python", "does not load OpenSSL 3 or later as a shared library") from None
 
 

@@ -67,7 +67,7 @@ def _polling(_original: Function) -> Function:
             poller = poll()
             poller.register(sock.fileno(), select.POLLIN)
             return not poller.poll(0)
-        except (AttributeError, OSError, ValueError):  # no socket, or a closed one
+        except AttributeError, OSError, ValueError:  # no socket, or a closed one
             return False
 
     return is_socket_alive

@@ -12,7 +12,6 @@ import functools
 import os
 import socket
 import ssl
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Final
@@ -123,6 +122,5 @@ def observe_tls_writes(observer: Function) -> None:
 
 def isolate_tls_failures() -> None:
     """Let a failed write affect only its connection. Python 3.11 clears the queue by itself."""
-    if sys.version_info >= (3, 12):
-        wrap_tls_writes()
-        _wrap_reads()  # a read writes an alert when the connection has ended
+    wrap_tls_writes()
+    _wrap_reads()  # a read writes an alert when the connection has ended

@@ -67,7 +67,7 @@ def _parse(source: _Source) -> _Bundle | None:
     context = _PlainContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
         context.load_verify_locations(source.path, cadata=None if source.path else source.content)
-    except (OSError, TypeError, ValueError):
+    except OSError, TypeError, ValueError:
         return None
     return None if context.cert_store_stats()["crl"] else _Bundle(context, source.directories)
 

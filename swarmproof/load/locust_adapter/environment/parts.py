@@ -3,8 +3,6 @@
 A program that uses Locust as a library may lack each. Code that supports this tests the attribute instead.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:

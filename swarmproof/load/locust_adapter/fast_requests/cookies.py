@@ -89,7 +89,7 @@ class _Reply:
     def __init__(self, set_cookie: list[str], set_cookie2: list[str]) -> None:
         self.get_all = {"Set-Cookie": set_cookie, "Set-Cookie2": set_cookie2}.get
 
-    def info(self) -> "_Reply":
+    def info(self) -> _Reply:
         return self
 
 

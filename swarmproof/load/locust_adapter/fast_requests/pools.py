@@ -34,7 +34,7 @@ def find_pool(adapter: Any, request: Any, origin: str, verify: Any, cert: Any) -
             pools.move_to_end(key)  # the manager drops the least recently used
             return pool
         pool = adapter.get_connection_with_tls_context(request, verify, cert=cert)
-    except (OSError, TypeError, ValueError):  # requests reports what is wrong with the arguments
+    except OSError, TypeError, ValueError:  # requests reports what is wrong with the arguments
         return None
     if type(pool) not in (HTTPConnectionPool, HTTPSConnectionPool):
         return None
@@ -48,7 +48,7 @@ def take_connection(pool: Any) -> Any:
     """Remove the next connection from the pool and return it, or return None unless it is ready for a request."""
     try:
         connection = pool.pool.get(False)
-    except (AttributeError, queue.Empty):  # the pool is closed, or all its connections are in use
+    except AttributeError, queue.Empty:  # the pool is closed, or all its connections are in use
         return None
     if _is_default(connection) and _is_idle(connection):
         return connection

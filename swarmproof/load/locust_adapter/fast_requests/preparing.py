@@ -100,7 +100,7 @@ def header_lines(headers: Any) -> str | None:
     """Return the lines of a `CaseInsensitiveDict`, or None unless all names and values are printable ASCII texts."""
     try:
         return "".join(starmap(_header_line, headers._store.values()))
-    except (AttributeError, TypeError, ValueError):
+    except AttributeError, TypeError, ValueError:
         return None
 
 

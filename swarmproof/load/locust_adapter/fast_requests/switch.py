@@ -10,7 +10,7 @@ from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
 if TYPE_CHECKING:
     from swarmproof.load.locust_adapter.fast_requests.session import FastPath
 
-_path: "FastPath | None" = None
+_path: FastPath | None = None
 
 
 def turn_on(report: Callable[[Obstacle], None]) -> None:

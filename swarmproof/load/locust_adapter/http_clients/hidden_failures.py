@@ -36,7 +36,7 @@ def was_closed_while_idle(sock: Any, idle_ns: int, *, is_reset: bool) -> bool:
 
         try:
             return bool(struct.unpack("i", fcntl.ioctl(sock.fileno(), _SIOCOUTQ, bytes(4)))[0])
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass
     return idle_ns >= _IDLE_FROM_NS
 

@@ -44,7 +44,7 @@ def _unread_ns(raw: Any) -> int:
             have_stamps_made()
             raw.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
             notes = raw.recvmsg(1, STAMP_ROOM, socket.MSG_PEEK)[1]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     for level, kind, stamp in notes:
         if (level, kind, len(stamp)) == (socket.SOL_SOCKET, SO_TIMESTAMPNS, STAMP_BYTES):

@@ -77,7 +77,7 @@ def deltas_with_share(path: Path, begin: int = 0, end: int | None = None) -> Ite
                 yield delta, offset / max(size_bytes, offset)  # it may still grow
                 if offset == end:
                     return
-        except (msgpack.UnpackException, ValueError):
+        except msgpack.UnpackException, ValueError:
             return
 
 
@@ -90,7 +90,7 @@ def load_of_run(run: RunDirectory) -> LoadInfo:
     """The part `load` of run.json; empty if the file cannot be read."""
     try:
         return read_run_info(run).load
-    except (RunDirectoryError, OSError):
+    except RunDirectoryError, OSError:
         return LoadInfo()
 
 

@@ -71,7 +71,7 @@ class RequestRows:
         self.by_sender[sender][operation].unanswered.append((at_s, row))
         self._count_unanswered(operation, at_s, row, role)
 
-    def only(self, sources: Collection[Source], role_of: Callable[[str], Role]) -> "RequestRows":
+    def only(self, sources: Collection[Source], role_of: Callable[[str], Role]) -> RequestRows:
         """Return a view for reading, without the rows of other sources."""
         view = RequestRows()
         view.pages = self.pages.only({*sources, *((sender, UNSENT) for sender, _ in sources)})

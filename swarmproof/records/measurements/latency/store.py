@@ -73,12 +73,12 @@ class LatencyStore(LatencyFigures):
         self._with_warm_up: weakref.ref[LatencyStore] | None = None
 
     @cached_property
-    def task_runs(self) -> "LatencyStore":
+    def task_runs(self) -> LatencyStore:
         """The runs of tasks in the form of requests, for limits. The operations are `TaskRow.operation`."""
         return LatencyStore(self._clock)
 
     @cached_property
-    def listeners(self) -> "LatencyStore":
+    def listeners(self) -> LatencyStore:
         """The requests of `test_start` and `test_stop`. They are not load, so only `with_listeners` counts them."""
         return LatencyStore(self._clock)
 
@@ -88,7 +88,7 @@ class LatencyStore(LatencyFigures):
         run: RunDirectory,
         on_damage: Callable[[Path], None] | None = None,
         pause: Callable[[], None] | None = None,
-    ) -> "LatencyStore":
+    ) -> LatencyStore:
         """Add up all processes' files of a run; a file cut off in its last record is read up to there.
 
         The seconds are of the clock that the run itself was timed by, wherever and whenever it is read. A file that
@@ -185,12 +185,12 @@ class LatencyStore(LatencyFigures):
             self.quick_failures.add(operation, row)
 
     @property
-    def viewed(self) -> "LatencyStore":
+    def viewed(self) -> LatencyStore:
         """The store of which this one is a view; otherwise itself."""
         return self._viewed or self
 
     @property
-    def whole_run(self) -> "LatencyStore":
+    def whole_run(self) -> LatencyStore:
         """As `viewed`, and with the warm-up."""
         store = self.viewed
         return (store._with_warm_up and store._with_warm_up()) or store
@@ -211,7 +211,7 @@ class LatencyStore(LatencyFigures):
         accounts = self.evidence.load.classes.items()
         return sorted(name for name, account in accounts if name and (account.started or account.requests))
 
-    def of_class(self, name: str) -> "LatencyStore | None":
+    def of_class(self, name: str) -> LatencyStore | None:
         """Return a view of the requests that one user class has sent so far; None if the records cannot tell.
 
         Releases up to 0.5.0 only counted them by name, which is enough if no other sender used the same names.
@@ -231,7 +231,7 @@ class LatencyStore(LatencyFigures):
         view.user_class, view.refused = name, self.refused.of_senders([name])
         return view
 
-    def restricted_to(self, sources: Collection[Source], of: "LatencyStore | None" = None) -> "LatencyStore":
+    def restricted_to(self, sources: Collection[Source], of: LatencyStore | None = None) -> LatencyStore:
         """Return a view for reading: this run, with only these sources of its rows or of those in `of`."""
         view = copy.copy(self)
         view.rows = (of or self).rows.only(sources, self.evidence.role_of)
@@ -240,7 +240,7 @@ class LatencyStore(LatencyFigures):
         view.refused, view.listeners, view.metrics = RefusedCalls(), LatencyStore(self._clock), MetricStore()
         return view
 
-    def excerpt(self, seconds: tuple[int, int], period_ns: tuple[int, int], senders: Collection[str]) -> "LatencyStore":
+    def excerpt(self, seconds: tuple[int, int], period_ns: tuple[int, int], senders: Collection[str]) -> LatencyStore:
         """Return a run of its own with only these seconds, and only these senders if any are given."""
         part = LatencyStore(self._clock, *period_ns)
         part.samples_ns, part.blur_ns, part.evidence = period_ns, self.blur_ns, self.evidence
@@ -281,14 +281,14 @@ class LatencyStore(LatencyFigures):
         self._measured.listeners, self._measured.tasks = self.listeners, self.tasks
         self._measured._with_warm_up = weakref.ref(self)
 
-    def measured(self) -> "LatencyStore":
+    def measured(self) -> LatencyStore:
         """The measured period, which leaves out the warm-up: for figures and thresholds, never for correctness."""
         if self._measured is None:
             return self
         self._measured.end_ns, self._measured.evidence = self.end_ns, self.evidence
         return self._measured
 
-    def with_listeners(self, operation: str | None) -> "LatencyStore":
+    def with_listeners(self, operation: str | None) -> LatencyStore:
         """Return a store in which this operation includes the listeners' requests. It may lack all other operations."""
         if operation is None or operation not in self.listeners.rows.totals:
             return self

@@ -31,7 +31,7 @@ class PodWorker:
         *,
         env: Mapping[str, str],
         master_port: int,
-        on_end: Callable[["PodWorker"], None],
+        on_end: Callable[[PodWorker], None],
     ) -> None:
         self.name, self.pod, self.log_path = directory.name, session.pod, directory / LOG_NAME
         #: None while it runs, and if the connection to its pod ended first.

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 GROWTH: Final = 4.0
 #: The search ends when the failing load is within this factor of the passing one.
@@ -40,11 +40,8 @@ class Probe(Protocol):
     def passed(self) -> bool: ...
 
 
-P = TypeVar("P", bound=Probe)
-
-
 @dataclass
-class Bracket(Generic[P]):
+class Bracket[P: Probe]:
     """`measure(level, confirming)` runs a step. Levels are rates, or users if `whole`."""
 
     measure: Callable[[float, bool], P]

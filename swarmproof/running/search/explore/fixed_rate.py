@@ -49,7 +49,7 @@ class FixedRates:
             loads[name] = loads.get(name, {}) | {"rate": float(f"{rate:.3g}"), "users": users}
         return {"classes": loads, "users": self.other_users or None}
 
-    def in_whole_sequences(self, latency: LatencyStore) -> "FixedRates":
+    def in_whole_sequences(self, latency: LatencyStore) -> FixedRates:
         """Correct the rates by a run with them: an arrival starts a whole sequence, and the baseline counted steps."""
         classes = {}
         for name, (rate, users) in self.classes.items():

@@ -52,7 +52,7 @@ def containers_without_migration(definition: Definition, name: str, version: Ver
 
 
 class PodRollout(ByController):
-    def __init__(self, stack: "Stack", workload: Workload, version: Version, site: Site) -> None:
+    def __init__(self, stack: Stack, workload: Workload, version: Version, site: Site) -> None:
         super().__init__(version, site)
         self._stack, self._workload, self._namespace = stack, workload, workload.namespace
         self._resource = workload.spec.resource

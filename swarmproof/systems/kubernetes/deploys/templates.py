@@ -37,7 +37,7 @@ class Original(NamedTuple):
     digest: str
 
     @classmethod
-    def of(cls, template: Object) -> "Original | None":
+    def of(cls, template: Object) -> Original | None:
         with suppress(KeyError, TypeError, ValueError):
             return cls(**json.loads(annotations_of(template)[ORIGINAL]))
         return None
@@ -53,7 +53,7 @@ class _History(NamedTuple):
     limit: int
 
     @classmethod
-    def of(cls, body: Object) -> "_History":
+    def of(cls, body: Object) -> _History:
         run, _, before = (body["metadata"].get("labels") or {}).get(_HISTORY, "").rpartition(".")
         limit = body["spec"].get("revisionHistoryLimit", 10)
         is_raised = before.isdecimal() and limit == int(before) + _MORE_HISTORY  # or somebody else has set it since

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from swarmproof.targets.network.links import ANSWER_WITHIN_S, CLIENTS, STARTED_WITHIN_S
 from swarmproof.targets.network.namespaces import detour
@@ -32,8 +32,6 @@ NAME: Final = "packet-detour"
 PROBES: Final = "(probes)"
 PROBES_ADDRESS: Final = f"{SUBNET}.253"
 MAX_NODES: Final = MAX_NAMESPACES
-
-T = TypeVar("T")
 
 
 class Hub:
@@ -152,7 +150,7 @@ class Hub:
             socket.send_fds(self._control, [b"\n"], [wire.fileno()])
         self.counts(0)  # it answers once its ring is set up
 
-    def _configure(self, change: Callable[[], T]) -> T:
+    def _configure[T](self, change: Callable[[], T]) -> T:
         try:
             return self._netlink_thread.submit(change).result()
         except Exception as error:  # pyroute2's errors have no narrower base class

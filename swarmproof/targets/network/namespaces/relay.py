@@ -59,7 +59,7 @@ class Relay:
         kind, listen, host, port = json.loads(message)
         try:
             listener = socket.socket(fileno=passed[0]) if listen is None else open_listener(kind, listen)
-        except (OSError, IndexError):
+        except OSError, IndexError:
             self._orders.send(b"0")
             return
         listener.setblocking(False)

@@ -24,7 +24,7 @@ _GREETING_AFTER_S: Final = 0.1
 class Connection:
     """A client's socket and ours to the upstream, with a stream in each direction."""
 
-    def __init__(self, link: "Link", client: socket.socket) -> None:
+    def __init__(self, link: Link, client: socket.socket) -> None:
         self.link = link
         self.loop = link.loop
         self.client: socket.socket | None = client

@@ -32,13 +32,13 @@ class _TlsSocket(ssl.SSLSocket):
     def recv_into(self, buffer: Any, nbytes: int | None = None, flags: int = 0) -> int:
         try:
             return super().recv_into(buffer, nbytes, flags)
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
             raise BlockingIOError from None
 
     def send(self, data: Any, flags: int = 0) -> int:
         try:
             return super().send(data, flags)
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
             raise BlockingIOError from None
 
     def shutdown(self, how: int) -> None:
@@ -76,7 +76,7 @@ class Remote:
             hint = "a client certificate" if self.outside.uses_tls else "TLS (https://)"
             self.answers.problem = f"it closed the connection, and may require {hint}"
 
-    def look_up(self, dial: "Dial") -> None:
+    def look_up(self, dial: Dial) -> None:
         """Give it the addresses as soon as there are any."""
         if time.monotonic() >= self._valid_until_s and not self._is_looking_up:
             try:
@@ -89,7 +89,7 @@ class Remote:
         else:
             self._waiting.add(dial)
 
-    def forget(self, dial: "Dial") -> None:
+    def forget(self, dial: Dial) -> None:
         self._waiting.discard(dial)
 
     def note(self, error: str) -> None:

@@ -45,7 +45,7 @@ class Flow:
 class Stream:
     """One direction of one connection: from `source` to `sink`."""
 
-    def __init__(self, connection: "Connection", flow: Flow) -> None:
+    def __init__(self, connection: Connection, flow: Flow) -> None:
         self.connection = connection
         self.flow = flow
         self.source: socket.socket | None = None

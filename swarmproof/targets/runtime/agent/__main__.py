@@ -136,7 +136,7 @@ def _serve() -> None:
             while agent.restore():
                 _show_new(log)
                 time.sleep(_POLL_S)
-        except (KeyboardInterrupt, Terminated):
+        except KeyboardInterrupt, Terminated:
             pass
         finally:
             with undisturbed():

@@ -44,7 +44,7 @@ class AgentFolder(RunDirectory):
     """It takes the place of a run directory in the control channel."""
 
     @classmethod
-    def of(cls, host: str) -> "AgentFolder":
+    def of(cls, host: str) -> AgentFolder:
         """Errors: TargetError."""
         return cls(Path(_required(FOLDER_VARIABLE)) / host)
 

@@ -119,7 +119,7 @@ def withhold(ports: Iterable[int]) -> None:
 def ephemeral_start() -> int:
     try:
         return int(EPHEMERAL_RANGE.read_text().split()[0])
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return EPHEMERAL_START_ELSEWHERE
 
 

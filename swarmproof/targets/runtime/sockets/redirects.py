@@ -117,7 +117,7 @@ class Redirector:
                         os.pwrite(memory, address, pointer)
         except ConnectionRefusedError:
             return errno.ECONNREFUSED
-        except (OSError, OverflowError, struct.error):
+        except OSError, OverflowError, struct.error:
             return errno.EACCES
         return 0
 

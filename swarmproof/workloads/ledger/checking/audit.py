@@ -33,7 +33,7 @@ class Audit:
         name: str,
         ledgers: Mapping[str, LedgerHistory],
         asked: Asked,
-        leader: "Audit | None" = None,
+        leader: Audit | None = None,
         leader_gap: Message | None = None,
     ) -> None:
         self.name, self.asked, self.leader, self.leader_gap = name, asked, leader, leader_gap
@@ -117,7 +117,7 @@ class Audit:
             self.discrepancies |= self.edits.discrepancies
         return None
 
-    def _orphans(self) -> "Orphans":
+    def _orphans(self) -> Orphans:
         leader = self.leader
         if not (self.tally and leader and leader.tally):
             return Orphans([])

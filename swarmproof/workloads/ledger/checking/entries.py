@@ -105,7 +105,7 @@ class Entries:
         numbers = np.zeros(len(is_used), np.int64)
         numbers[rows], numbers[written:] = np.arange(len(rows)), np.arange(len(rows), len(self))
 
-        def column(of_writes: "array[int] | bytearray", name: str) -> Ints:
+        def column(of_writes: array[int] | bytearray, name: str) -> Ints:
             return np.append(np.asarray(of_writes)[rows], steps.column(name))
 
         entry, call_ns = numbers[np.append(rows, owners)], column(writes.call_ns, "call_ns")

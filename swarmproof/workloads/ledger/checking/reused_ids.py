@@ -30,7 +30,7 @@ def digests(values: Values | None) -> dict[str, str]:
 class Identities:
     """Use it before the ledger is narrowed. `stored`: the fields that a create is proved to store."""
 
-    def __init__(self, ledger: "LedgerHistory", stored: Set[str]) -> None:
+    def __init__(self, ledger: LedgerHistory, stored: Set[str]) -> None:
         self._ledger, self._stored = ledger, stored
         self._claimed: set[int] = set()
 

@@ -1,7 +1,5 @@
 """The gRPC channel of readers and invariants."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.load.options import OptionMistake

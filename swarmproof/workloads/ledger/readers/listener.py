@@ -3,8 +3,6 @@
 It is a reader and not a user: a user that outlasts the others would stretch the load, with its rates and outages.
 """
 
-from __future__ import annotations
-
 import time
 from array import array
 from bisect import bisect_left

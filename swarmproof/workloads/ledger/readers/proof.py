@@ -115,7 +115,7 @@ class Proof:
         environment = self._phase.environment
         try:
             info = self._files.read(self._phase.run, RUN_JSON, read_run_info)
-        except (RunDirectoryError, OSError):  # the judge reports it
+        except RunDirectoryError, OSError:  # the judge reports it
             return 0.0
         if not (info.schedule and info.load.start_ns):
             return 0.0

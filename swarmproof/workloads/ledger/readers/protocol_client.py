@@ -1,7 +1,5 @@
 """Gives a reader or an invariant the client of a TCP or WebSocket user, outside the load and its statistics."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import time

@@ -96,7 +96,7 @@ def check_user_class(user: object) -> None:
         raise TypeError("user= takes a TCP or WebSocket user class, such as a subclass of JsonRpcUser")
 
 
-def run_login(login: Callable[[Any], Any], client: "ReadClient") -> requests.Response | None:
+def run_login(login: Callable[[Any], Any], client: ReadClient) -> requests.Response | None:
     """Call the script's `login=` function, and return its last HTTP response."""
     client.has_login, client.last_response = True, None
     with noting_login():

@@ -88,6 +88,6 @@ def _page(body: bytes) -> tuple[int, dict[str, Any]]:
     """Return the number of its rows (of its bytes, if it is not JSON), and its members by dotted path."""
     try:
         members = dict(leaves({"": json.loads(body[:_MAX_PAGE_BYTES])}))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return len(body), {}
     return max((len(value) for value in members.values() if isinstance(value, list)), default=0), members

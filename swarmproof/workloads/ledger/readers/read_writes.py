@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import gevent
 
@@ -16,8 +16,6 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.workloads.ledger.checking.entries import Entries, Entry
 from swarmproof.workloads.ledger.history import ACKNOWLEDGED, INDETERMINATE, REFUSED, LedgerHistory, ledgers_in
-
-T = TypeVar("T")
 
 _STATUSES: Final = {ACKNOWLEDGED: OK, INDETERMINATE: INFO, REFUSED: FAIL}
 _ITEMS_PER_TURN: Final = 200
@@ -43,7 +41,7 @@ class Write(NamedTuple):
         return self.ref in values or self.key in values
 
 
-def cooperatively(items: Iterable[T]) -> Iterator[T]:
+def cooperatively[T](items: Iterable[T]) -> Iterator[T]:
     """Lets users and heartbeats run during a long loop."""
     for number, item in enumerate(items, 1):
         yield item
@@ -110,7 +108,7 @@ class Expectations:
     adopted: list[Write] = field(default_factory=list)
 
     @classmethod
-    def of(cls, ledger: LedgerHistory, *, has_values: bool) -> "Expectations":
+    def of(cls, ledger: LedgerHistory, *, has_values: bool) -> Expectations:
         expected = cls(fields=set(ledger.resource.omitted_fields if ledger.resource else ()))
         if has_values or any(step.kind != SAW for step in ledger.steps):
             for entry in cooperatively(Entries(ledger)):

@@ -1,7 +1,5 @@
 """Calls a ledger's `read` or `lookup` function, and validates what it returns."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import re

@@ -71,7 +71,7 @@ class FinalRead:
         self,
         reader: Reader,
         writes: Sequence[Write],
-        parent: "FinalRead | None",
+        parent: FinalRead | None,
         faults_ns: Sequence[int],
         expected: Expectations | None = None,
         *,
@@ -438,7 +438,7 @@ class LedgerFinalReader(FinalReader):
     """Declares, proves and reads all ledgers."""
 
     kind = "ledgers"
-    ledgers: ClassVar[dict[str, "Ledger"]] = {}
+    ledgers: ClassVar[dict[str, Ledger]] = {}
     #: The log of the current test, until its final read has ended.
     _open_log: ClassVar[EventLog | None] = None
 
@@ -543,7 +543,7 @@ class LedgerFinalReader(FinalReader):
                 gevent.sleep(max(POLL_S - repeats_s, (time.monotonic() - began) / 50))
 
 
-def register(ledger: "Ledger") -> None:
+def register(ledger: Ledger) -> None:
     """Have the ledger read in every test from now on."""
     LedgerFinalReader.ledgers[ledger.name] = ledger
     READERS.add(LedgerFinalReader)

@@ -24,7 +24,7 @@ _EDITS: Final = {CHANGE: "change", DELETE: "deletion"}
 _CONTEXT_CHARS: Final = 80
 
 
-def rehearse_reads(reads: dict[str, "FinalRead"], proof: Proof, phase: FinalReadPhase, journal: "Journal") -> None:
+def rehearse_reads(reads: dict[str, FinalRead], proof: Proof, phase: FinalReadPhase, journal: Journal) -> None:
     """Read each ledger once. While something is missing, it is read for as long as in a run."""
     histories = histories_of(phase.run, {read.reader.origin for read in reads.values()})
     for name, read in reads.items():
@@ -47,7 +47,7 @@ def rehearse_reads(reads: dict[str, "FinalRead"], proof: Proof, phase: FinalRead
             _report(read, histories[reader.origin], journal)
 
 
-def _report(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> None:
+def _report(read: FinalRead, history: LedgerHistory, journal: Journal) -> None:
     """Add the result of a finished read to the journal's current step."""
     step, writes, snapshot, listener = journal.current, history.writes, read.snapshot, read.reader.listener
     acknowledged = writes.outcomes.count(ACKNOWLEDGED)
@@ -108,7 +108,7 @@ def _steps(history: LedgerHistory) -> list[Step]:
     return history.resource.all_steps if history.resource else list(history.steps)
 
 
-def _summary(read: "FinalRead", history: LedgerHistory) -> str:
+def _summary(read: FinalRead, history: LedgerHistory) -> str:
     writes, snapshot = history.writes, read.snapshot
     summary = f"{writes.outcomes.count(ACKNOWLEDGED)} of {len(writes.refs)} writes"
     deletions = sum(step.kind == DELETE and step.outcome == ACKNOWLEDGED for step in _steps(history))
@@ -121,7 +121,7 @@ def _summary(read: "FinalRead", history: LedgerHistory) -> str:
     return summary
 
 
-def _compare_writes(read: "FinalRead", history: LedgerHistory, journal: "Journal") -> None:
+def _compare_writes(read: FinalRead, history: LedgerHistory, journal: Journal) -> None:
     """Show the first write that the reader missed, and the next that it found, or else the one before."""
     writes = sorted(read.required, key=lambda write: write.at_ns)
     are_found = [read.snapshot.has(write) for write in writes]
@@ -138,7 +138,7 @@ def _compare_writes(read: "FinalRead", history: LedgerHistory, journal: "Journal
         _show_requests(f"found  write {found + 1}:", writes[found], history, journal)
 
 
-def _show_requests(label: str, write: Write, history: LedgerHistory, journal: "Journal") -> None:
+def _show_requests(label: str, write: Write, history: LedgerHistory, journal: Journal) -> None:
     """A client that fires no request event leaves only the ledger's record of its attempts."""
     details, requests = journal.current.result.details, journal.requests_for(write.ref)
     for request in requests:
@@ -150,7 +150,7 @@ def _show_requests(label: str, write: Write, history: LedgerHistory, journal: "J
         details.append((label, str(trace) or "no request was seen in its block"))
 
 
-def _show_in_replies(write: Write, journal: "Journal") -> bool:
+def _show_in_replies(write: Write, journal: Journal) -> bool:
     """Show the lookup of a write and where a reply has its ref, and return whether one has."""
     step = journal.current
     step.mark_evidence(write.key)

@@ -37,7 +37,7 @@ def _forms_of(ref: str) -> Collection[bytes]:
 class Scope(CallLog):
     """The open blocks of one greenlet, outermost first, and the attempts that it has made in them."""
 
-    def __init__(self, blocks: list["Block"]) -> None:
+    def __init__(self, blocks: list[Block]) -> None:
         CallLog.__init__(self)
         self.in_block = True
         self.blocks = blocks

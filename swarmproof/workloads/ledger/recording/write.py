@@ -169,7 +169,7 @@ class Ref(str):
 
     __slots__ = ("__dict__", "__weakref__", "_write")  # the dict is made only if a script uses it
 
-    _write: "Write"
+    _write: Write
 
     def assign(self, id: object) -> None:
         """Record the server's id for this write, in the block or after it. None means that there is none."""

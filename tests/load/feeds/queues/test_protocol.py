@@ -12,7 +12,7 @@ from swarmproof.load.feeds.queues.supply import QueueSupply
 class Worker:
     """Messages stay in the network, so each may arrive at any later time, several times or never."""
 
-    def __init__(self, name: str, fleet: "Fleet") -> None:
+    def __init__(self, name: str, fleet: Fleet) -> None:
         self.name, self.fleet = name, fleet
         self.asker, self.outbox, self.inbox = QueueAsker(), Outbox(), Inbox()
         self.places: list[Place] = []

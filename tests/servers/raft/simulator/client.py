@@ -17,7 +17,7 @@ RETRY_PAUSE_US = 20 * MS
 
 
 class SimClient:
-    def __init__(self, client_id: int, cluster: "Cluster", rng: Random) -> None:
+    def __init__(self, client_id: int, cluster: Cluster, rng: Random) -> None:
         self.client_id = client_id
         self.cluster = cluster
         self.rng = rng

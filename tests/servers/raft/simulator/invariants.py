@@ -88,7 +88,7 @@ class Watch:
 
 
 class Invariants:
-    def __init__(self, cluster: "Cluster") -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.quorum = cluster.profile.nodes // 2 + 1
         self.oracle = Oracle()
@@ -112,7 +112,7 @@ class Invariants:
 
     # --- one node after each of its events ---------------------------------------------------------------------
 
-    def started(self, node: "SimNode") -> None:
+    def started(self, node: SimNode) -> None:
         core = node.core
         assert core is not None
         watch = self.watches[node.node_id] = Watch()
@@ -125,13 +125,13 @@ class Invariants:
             self._match(node, entry, log.term_at(entry.index - 1))
         self.restored(node)
 
-    def crashed(self, node: "SimNode") -> None:
+    def crashed(self, node: SimNode) -> None:
         """What is committed stays on the disks of a quorum, whatever crashes do to them."""
         index = self.max_commit
         if index:
             self.durable(index, self.committed[index][0])
 
-    def check(self, node: "SimNode") -> None:
+    def check(self, node: SimNode) -> None:
         """Called after everything that can change a node."""
         core = node.core
         assert core is not None
@@ -160,7 +160,7 @@ class Invariants:
         if commit > self.max_commit:
             self._committed(node)
 
-    def _elected(self, node: "SimNode") -> None:
+    def _elected(self, node: SimNode) -> None:
         core = node.core
         assert core is not None
         other = self.leaders.setdefault(core.term, node.node_id)
@@ -176,7 +176,7 @@ class Invariants:
                     f" of term {self.committed[index][0]}",
                 )
 
-    def _committed(self, node: "SimNode") -> None:
+    def _committed(self, node: SimNode) -> None:
         """The highest commit index of all moved: what it covers must be on the disks of a quorum, now and for good."""
         core = node.core
         assert core is not None
@@ -197,13 +197,13 @@ class Invariants:
 
     # --- Readys and messages -----------------------------------------------------------------------------------
 
-    def handed_over(self, node: "SimNode", ready: Ready) -> None:
+    def handed_over(self, node: SimNode, ready: Ready) -> None:
         core = node.core
         assert core is not None
         for entry in ready.entries:
             self._match(node, entry, core.log.term_at(entry.index - 1))
 
-    def _match(self, node: "SimNode", entry: Entry, term_before: int) -> None:
+    def _match(self, node: SimNode, entry: Entry, term_before: int) -> None:
         # (A trimmed predecessor has term 0 and says nothing.)
         known = self.entries.setdefault((entry.index, entry.term), (term_before, entry.data))
         if known[1] != entry.data or (term_before and known[0] and known[0] != term_before):
@@ -211,7 +211,7 @@ class Invariants:
                 LOG_MATCHING, f"n{node.node_id} has another entry {entry.index} of term {entry.term} than somebody else"
             )
 
-    def sending(self, node: "SimNode", message: PeerMessage) -> None:
+    def sending(self, node: SimNode, message: PeerMessage) -> None:
         if node.disk.failed:
             self.fail(FAIL_STOP, f"n{node.node_id} sends {message!r} after its disk failed")
         self.terms[node.node_id] = max(self.terms.get(node.node_id, 0), node.disk.durable.hard_state.term)
@@ -242,12 +242,12 @@ class Invariants:
                     ELECTION_SAFETY, f"n{node.node_id} speaks as leader of term {message.term}, as n{leader} does"
                 )
 
-    def _not_durable(self, node: "SimNode", message: PeerMessage, why: str) -> None:
+    def _not_durable(self, node: SimNode, message: PeerMessage, why: str) -> None:
         self.fail(PERSIST_BEFORE_SEND, f"n{node.node_id} sends {message!r} but {why}")
 
     # --- the state machine -------------------------------------------------------------------------------------
 
-    def applied(self, node: "SimNode", entry: Entry, request: KvRequest | None, reply: KvReply) -> None:
+    def applied(self, node: SimNode, entry: Entry, request: KvRequest | None, reply: KvReply) -> None:
         index = entry.index
         if index >= len(self.committed):
             core = node.core
@@ -285,18 +285,18 @@ class Invariants:
         elif expected != (reply.result, reply.value) or reply.replayed:
             self.fail(STATE_MACHINE_SAFETY, f"{name} gives {reply}, not {expected}")
 
-    def restored(self, node: "SimNode") -> None:
+    def restored(self, node: SimNode) -> None:
         core = node.core
         assert core is not None
         if core.applied_index:
             self._digest(node, core.applied_index)
 
-    def _digest(self, node: "SimNode", index: int) -> None:
+    def _digest(self, node: SimNode, index: int) -> None:
         digest = node.machine.digest()
         if self.digests.setdefault(index, digest) != digest:
             self.fail(SAME_STATE, f"n{node.node_id} differs from another node after entry {index}")
 
-    def snapshot_saved(self, node: "SimNode", snapshot: Snapshot) -> None:
+    def snapshot_saved(self, node: SimNode, snapshot: Snapshot) -> None:
         core = node.core
         assert core is not None
         if snapshot.index > core.commit_index or self.committed[snapshot.index][0] != snapshot.term:
@@ -305,13 +305,13 @@ class Invariants:
 
     # --- clients -----------------------------------------------------------------------------------------------
 
-    def acknowledging(self, node: "SimNode", entry: Entry) -> None:
+    def acknowledging(self, node: SimNode, entry: Entry) -> None:
         if node.disk.failed:
             self.fail(FAIL_STOP, f"n{node.node_id} acknowledges entry {entry.index} after its disk failed")
         self.durable(entry.index, entry.term)
         self.acknowledged_index = max(self.acknowledged_index, entry.index)
 
-    def read_served(self, client: "SimClient", op: "Op", reply: KvReply) -> None:
+    def read_served(self, client: SimClient, op: Op, reply: KvReply) -> None:
         """A read that shows a version shows one not older than the last write acknowledged before the call."""
         newest = self.newest_write(op.key, client.invoked_at_commit)
         if newest > (reply.version or 0):

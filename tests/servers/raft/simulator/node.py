@@ -31,7 +31,7 @@ Answer = Callable[[KvReply], None]
 
 
 class SimNode:
-    def __init__(self, node_id: int, cluster: "Cluster", rng: Random) -> None:
+    def __init__(self, node_id: int, cluster: Cluster, rng: Random) -> None:
         self.node_id = node_id
         self.cluster = cluster
         self.rng = rng

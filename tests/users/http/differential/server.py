@@ -3,8 +3,8 @@
 import gzip
 import re
 import socket
-import sys
 import zlib
+from compression import zstd
 from http.client import parse_headers
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -12,11 +12,6 @@ from urllib.parse import urlsplit
 import brotli
 import gevent
 from gevent.server import StreamServer
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 BODIES = {
     "json": ("application/json", '{"name": "Zoë", "big": 123456789012345678901234567890, "x": [1.5, null]}'.encode()),

@@ -16,7 +16,7 @@ class Bandwidth(Kind):
     name = "bandwidth"
     example = "bandwidth=100KB/s"
 
-    def __init__(self, toxic: Toxic, stream: "Pipeline") -> None:
+    def __init__(self, toxic: Toxic, stream: Pipeline) -> None:
         super().__init__(toxic, stream)
         self.most_bytes = max(1, int(toxic.size_bytes * STEP_S))
         self.bytes_per_s = toxic.size_bytes

@@ -53,7 +53,7 @@ class Kind:
     #: When `given_back` has what waits here; None while nothing does.
     due_s: float | None = None
 
-    def __init__(self, toxic: Toxic, stream: "Pipeline") -> None:
+    def __init__(self, toxic: Toxic, stream: Pipeline) -> None:
         self.toxic = toxic
         self.stream = stream
 

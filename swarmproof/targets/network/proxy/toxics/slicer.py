@@ -14,7 +14,7 @@ class Slicer(Kind):
     name = "slicer"
     example = "slicer=64 or slicer=64/10ms"
 
-    def __init__(self, toxic: Toxic, stream: "Pipeline") -> None:
+    def __init__(self, toxic: Toxic, stream: Pipeline) -> None:
         super().__init__(toxic, stream)
         self.most_bytes = toxic.size_bytes
         if toxic.delay_s:

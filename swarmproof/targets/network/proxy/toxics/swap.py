@@ -14,7 +14,7 @@ class Exchange:
     def __init__(self) -> None:
         self._waiting: tuple[Swap, bytes] | None = None
 
-    def offer(self, swap: "Swap", frame: bytes, now_s: float) -> bytes | None:
+    def offer(self, swap: Swap, frame: bytes, now_s: float) -> bytes | None:
         """A frame in return for this one, from another stream; None: it waits."""
         if self._waiting is None or self._waiting[0] is swap:
             kept, self._waiting = self._waiting, (swap, frame)
@@ -26,10 +26,10 @@ class Exchange:
         other.stream.wake()
         return theirs
 
-    def waits_for(self, swap: "Swap") -> bool:
+    def waits_for(self, swap: Swap) -> bool:
         return self._waiting is not None and self._waiting[0] is swap
 
-    def take_back(self, swap: "Swap") -> bytes | None:
+    def take_back(self, swap: Swap) -> bytes | None:
         """The frame of this stream that still waits."""
         if self._waiting is None or self._waiting[0] is not swap:
             return None
