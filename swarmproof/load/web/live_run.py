@@ -13,7 +13,7 @@ from swarmproof.hops.record import HOPS_JSONL, read_hops
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.monitoring.progress import recent_rate
-from swarmproof.load.monitoring.run_files import RunFiles, T  # noqa: F401  (T is a released name)
+from swarmproof.load.monitoring.run_files import RunFiles
 from swarmproof.load.observing.user_errors import user_errors
 from swarmproof.load.own_options import own_option
 from swarmproof.load.startup.launch import is_planned

@@ -18,7 +18,7 @@ from swarmproof.faults.kinds.signals import STOP_SIGNALS
 from swarmproof.systems.compose import inspection, logs
 from swarmproof.systems.compose.engine import Engine, EngineError, frames
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
     LOG_NAME,
@@ -272,7 +272,7 @@ class Container:
     def expect_end(self, wanted: bool = True) -> None:
         self._end_is_wanted = wanted
 
-    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
         deadline = time.monotonic() + timeout_s
         while not self.has_ended:
             if result := probe():

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 from swarmproof.systems.kubernetes.pod import Pod
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import LOG_NAME, TAIL_LINES, last_lines
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ class Slot:
 
     start = stop = terminate = kill = pause = signal = signal_main = kill_child = expect_end = _refuse
 
-    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
         self._refuse()
 
     def wait_for_line(self, pattern: re.Pattern[str], timeout_s: float) -> re.Match[str]:

@@ -25,7 +25,7 @@ from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.inspection import delivery_of, family_of, kill_descendant, listening_addresses
 from swarmproof.targets.runtime.launcher import RESET_HANGUP_VARIABLE
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY
-from swarmproof.targets.runtime.node import Child, Delivery, FailedProbe, Node, NodeSpec, Result, Usage
+from swarmproof.targets.runtime.node import Child, Delivery, FailedProbe, Node, NodeSpec, Usage
 from swarmproof.targets.runtime.node import State as State  # noqa: PLC0414
 from swarmproof.targets.runtime.tree import ProcessTree
 
@@ -238,7 +238,7 @@ class ChildProcess:
                 self._guard.release(tree)
                 raise TargetNotStarted(f"cannot start {self.name}: {OUT_OF_MEMORY}") from error
 
-    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
         """Call `probe` until it gives something true. Errors: TargetNotStarted on death, TargetNotReady on timeout.
 
         `what` completes the sentence "NAME did not ... within 10 s".

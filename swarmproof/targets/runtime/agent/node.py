@@ -12,7 +12,7 @@ from typing import IO, Any, Final
 from swarmproof.targets.runtime.agent.folder import AgentFolder, read_secret
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
-from swarmproof.targets.runtime.node import Child, Delivery, Node, Result, State, Usage
+from swarmproof.targets.runtime.node import Child, Delivery, Node, State, Usage
 from swarmproof.targets.runtime.process import (
     KILL_WITHIN_S,
     LOG_NAME,
@@ -170,7 +170,7 @@ class AgentNode:
     def expect_end(self, wanted: bool = True) -> None:
         self._end_is_wanted, self._should_run = wanted, not wanted
 
-    def wait_until(self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
+    def wait_until[Result](self, probe: Callable[[], Result | None], timeout_s: float, what: str) -> Result:
         deadline = time.monotonic() + timeout_s
         while self.pid is not None:
             if result := probe():
