@@ -5,9 +5,9 @@ Neither adding one nor searching a text gets much slower with their number, and 
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator
-from os.path import commonprefix
 from typing import Final
 
+from swarmproof.core.prefixes import common_prefix
 from swarmproof.core.redaction.patterns import Span
 from swarmproof.core.redaction.pieces import has_fragment
 
@@ -44,7 +44,7 @@ class _Generation:
         """How many characters at the start of the text are a secret, or the beginning of one that was cut."""
         place = bisect_left(alike, text)
         neighbours = alike[max(0, place - 1) : place + 1]
-        shared = max((commonprefix([text, value]) for value in neighbours), key=len)  # noqa: RUF071  (not paths)
+        shared = max((common_prefix(text, value) for value in neighbours), key=len)
         if has_fragment(shared):
             return len(shared)
         return next((end for end in range(len(shared), 0, -1) if shared[:end] in self.values), 0)

@@ -1,9 +1,9 @@
 """Long values are shown by their ends. Values that differ only further up are cut off just after the difference."""
 
 from collections.abc import Iterable
-from os.path import commonprefix
 from typing import Final
 
+from swarmproof.core.prefixes import common_prefix
 from swarmproof.judge.history import NONE, History, Value
 
 #: The narrowest view of a counterexample, the report's timeline, shows this many characters of a value.
@@ -22,7 +22,7 @@ def excerpts(values: Iterable[Value]) -> dict[Value, str]:
     for value, text in texts.items():
         alike = [other for other in texts.values() if other != text and other[-END_CHARS:] == text[-END_CHARS:]]
         if alike:
-            end = max(len(commonprefix([text, other])) for other in alike) + CONTEXT_CHARS  # noqa: RUF071 - no paths
+            end = max(len(common_prefix(text, other)) for other in alike) + CONTEXT_CHARS
             cut[value] = text if end >= len(text) else f"{text[:end]}…"
     # Repetitive values can look alike even there.
     ends = [text[-END_CHARS:] for text in cut.values()]
