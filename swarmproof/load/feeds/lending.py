@@ -37,7 +37,7 @@ class _Account:
     answer: Answer = field(default_factory=Answer)
     waiting: int = 0
     #: When the last inquiry was sent, and the first that it has not replied to.
-    inquired_s: float = 0.0
+    inquired_s: float = float("-inf")
     unanswered_s: float | None = None
     #: From its last reply: when that inquiry was sent, and the rows that are on their way.
     known_s: float = 0.0

@@ -25,7 +25,7 @@ _ALIVE_EVERY_S: Final = 1.0
 class ScriptSleeps:
     def __init__(self, journal: Journal, limits: TimeLimits) -> None:
         self._journal, self._limits = journal, limits
-        self._reported_s = 0.0
+        self._reported_s = float("-inf")
 
     @contextlib.contextmanager
     def sleeping(self, seconds: float, caller: FrameType) -> Iterator[float]:

@@ -35,7 +35,7 @@ class QuotaGuard:
         # Running totals of bytes.
         self._reserved = self._released = self._measured = 0
         self._checks: dict[Member, Any] = {}
-        self._checked_at = 0.0
+        self._checked_at = float("-inf")
 
     def reserve(self, size: int, member: Member) -> bool:
         """Whether to send about `size` bytes to `member`; if so, `release` them afterwards.

@@ -4,6 +4,7 @@ The server does not protect itself: `read_only` does not bind an administrator, 
 conflicting row stops its replication for good.
 """
 
+import math
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -109,7 +110,7 @@ class MySqlRoles(SqlStore):
         if self._is_galera and not self.run_mark:  # our own cluster, which has no replicas
             return
         try:
-            is_primary = monotonic() - _primary_at.get(self._server, 0.0) < valid_s or self._is_primary()
+            is_primary = monotonic() - _primary_at.get(self._server, -math.inf) < valid_s or self._is_primary()
         except Exception as error:
             raise NotCommitted(words_of(error)) from error
         if not is_primary:

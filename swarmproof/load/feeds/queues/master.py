@@ -36,7 +36,7 @@ class MasterQueues:
         self._heard_s: dict[str, float] = {}
         self._told_full: dict[tuple[str, str], float] = {}  # by queue and worker
         self._gone: set[str] = set()
-        self._tested_s = 0.0
+        self._tested_s = float("-inf")
 
     def receive(self, kind: str, worker: str, queue: str, value: Any) -> None:
         """Process an item. Call `answer` afterwards."""

@@ -82,7 +82,7 @@ class PodNetwork:
         self._faults: dict[int, _Fault] = {}
         self._services: dict[str, set[str]] = {}
         self._numbers, self._turns = itertools.count(), itertools.count()
-        self._counted_s = 0.0
+        self._counted_s = float("-inf")
         self._lock = threading.RLock()
         self._pool = ThreadPoolExecutor(_STARTS_AT_ONCE, "network agent")
 
