@@ -1,6 +1,7 @@
 """Connection attempts, logins and pushes in simulated loads. The server is down from 5 s to 8 s of 25 s."""
 
 from collections import Counter
+from unittest import mock
 
 import pytest
 
@@ -41,6 +42,13 @@ class Session(Load):
     def at(self, name, times, outcome=OK, count=10):
         for at_s in [*times] * count:
             self.recorder.record(name, self.ns(at_s), self.ns(at_s), self.ns(at_s + 0.001), outcome)
+        return self
+
+    def note_status(self, status, times, count=1, name=CALL):
+        for at_s in times:
+            with mock.patch("time.monotonic_ns", return_value=self.ns(at_s)):
+                for _ in range(count):
+                    self.evidence.note_failed_status(name, status)
         return self
 
     def redial(self, accepted_s=8):
@@ -229,8 +237,7 @@ def test_exceptions_before_any_request_are_the_cause_only_with_a_connection(dial
 )
 def test_lasting_client_errors_convict_the_server_only_after_a_fault(status, faults, verdict):
     load = Session(faults=faults).at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
-    for _ in range(200):
-        load.evidence.note_failed_status(CALL, status)
+    load.note_status(status, range(5, 25), count=10)
     assert verdict_of(load.case()).decision.verdict == verdict
 
 
@@ -256,8 +263,7 @@ def test_only_a_connection_error_without_a_failed_request_is_to_be_reported(fail
 @pytest.mark.parametrize("status", [401, 500])
 def test_the_result_after_a_restart_says_whom_the_server_blames(status):
     load = Session().at(CALL, range(5)).at(CALL, range(5, 25), FAILED)
-    for _ in range(170):
-        load.evidence.note_failed_status(CALL, status)
+    load.note_status(status, range(8, 25), count=10)
     assert ("4xx" in liveness.assess(load.case()).reason) == (status == 401)
 
 
@@ -273,7 +279,7 @@ def test_rejections_before_a_fault_do_not_explain_the_failures_after_it():
 @pytest.mark.parametrize(("status", "answer"), [(200, Value.UNKNOWN), (500, Value.YES)])
 def test_a_reply_that_the_script_rejected_leaves_the_first_question_open(status, answer):
     load = Session(faults=()).at(CALL, range(25)).at(CALL, [9], FAILED, count=1)
-    load.evidence.note_failed_status(CALL, status)
+    load.note_status(status, [9])
     decision = verdict_of(load.case()).decision
     assert (decision.answers[REPLIES].value, decision.verdict, decision.exit_code) == (answer, VALID, 0)
     assert decide(decision.findings).answers[REPLIES].value == answer

@@ -303,10 +303,9 @@ def test_waits_that_are_part_of_an_overload_leave_a_missed_limit_missed(others_s
     [(404, [], True), (429, [], False), (503, [], False), (404, ["failures{GET /typo}"], False)],
 )
 def test_overload_does_not_explain_a_request_that_is_always_rejected(kind, status, more, is_reported):
-    case = Session(faults=()).at(CALL, range(25)).at("GET /typo", range(25), FAILED, count=1).case()
+    load = Session(faults=()).at(CALL, range(25)).at("GET /typo", range(25), FAILED, count=1)
+    case = load.note_status(status, range(25), name="GET /typo").case()
     case.facts["tolerate"] = ["overload", *more]
-    for _ in range(25):
-        case.latency.evidence.note_failed_status("GET /typo", status)
     if kind == finding_kinds.FAILED_CLASS:
         working = {"started": 10, "requests": {CALL: [250, 0, 0, 0]}}
         with_classes(case, Working=working, Lost={"started": 1, "requests": {"GET /typo": [0, 25, 0, 0]}})

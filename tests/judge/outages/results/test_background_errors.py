@@ -62,8 +62,7 @@ def test_earlier_rejections_do_not_excuse_an_outage():
 def test_a_stray_error_does_not_make_a_rejected_request_overloaded(status, count, is_explained):
     load = rejected(Session(faults=()), range(25)).at(CALL, [9], FAILED, count)
     load.facts["tolerate"] = ["overload"]
-    for _ in range(count):
-        load.evidence.note_failed_status(CALL, status)
+    load.note_status(status, [9], count)
     assert bool(Accounting(load.case()).explanation(Observation(FAILED_NAME, CALL, ""))) == is_explained
 
 
