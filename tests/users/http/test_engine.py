@@ -23,6 +23,10 @@ def test_repeated_responses_are_predicted_and_each_is_counted_once(depth: int, m
         learned.add(place)
         learn(self, place, *more)
 
+    def successes(user: Any) -> int:
+        statistics_of(user.environment).flush()
+        return sum(entry.num_requests for entry in user.environment.stats.entries.values() if entry.method == "GET")
+
     monkeypatch.setattr(HttpFastPath, "learn", note)
     answers = [*[ok(b"a")] * 200, ok(b"a").replace(b"200", b"500"), *[ok(b"bb")] * 200, b""]
     with (
@@ -32,12 +36,11 @@ def test_repeated_responses_are_predicted_and_each_is_counted_once(depth: int, m
         running = gevent.spawn(user.run)
         try:
             with gevent.Timeout(30):
-                while len(server.heads) < 401 + depth:
+                while successes(user) < 400:
                     gevent.sleep(0.01)
         finally:
             running.kill()
-        statistics_of(user.environment).flush()
-        entries = user.environment.stats.entries.values()
+        counted = successes(user)
     assert learned == {0, 1}
-    assert sum(entry.num_requests for entry in entries if entry.method == "GET") == 400
+    assert counted == 400
     assert sum(heard.bad.values()) == 1
