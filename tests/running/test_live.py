@@ -7,6 +7,7 @@ import pty
 import re
 import select
 import struct
+import subprocess
 import sys
 import termios
 from pathlib import Path
@@ -115,15 +116,14 @@ def test_quiet_shows_nothing() -> None:
 
 @pytest.mark.extended
 def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> None:
-    pid, screen = pty.fork()
-    if pid == 0:
-        os.chdir(tmp_path)
-        environment = {**os.environ, "TERM": "xterm-256color"}
-        for name in ("COLUMNS", "LINES", "NO_COLOR", "CI"):
-            environment.pop(name, None)
-        program = [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-u", "2", "-t", "4s"]
-        os.execve(program[0], [*program, "--fault", "pause envelope @1s for 500ms"], environment)
+    screen, terminal = pty.openpty()
     fcntl.ioctl(screen, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 120, 0, 0))
+    environment = {**os.environ, "TERM": "xterm-256color"}
+    environment.pop("CI", None)
+    program = [sys.executable, "-m", "swarmproof.commands.cli", "run", "envelope", "-u", "2", "-t", "4s"]
+    command = ["setsid", "--ctty", *program, "--fault", "pause envelope @1s for 500ms"]
+    process = subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal, cwd=tmp_path, env=environment)
+    os.close(terminal)
     raw = bytearray()
     try:
         while select.select([screen], [], [], RUN_WITHIN_S)[0]:
@@ -136,7 +136,7 @@ def test_on_a_terminal_the_panel_is_seen_and_gone_at_the_end(tmp_path: Path) -> 
             raw += part
     finally:
         os.close(screen)
-        status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        status = process.wait(RUN_WITHIN_S)
     seen = raw.decode()
     assert status == 0, ESCAPES.sub("", seen)
     panels, _, result = seen.rpartition("\x1b[?25h")  # the cursor is shown again when the panel is gone

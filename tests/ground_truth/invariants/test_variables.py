@@ -1,9 +1,8 @@
 """A function's fingerprints change exactly if its result does."""
 
 import sys
-from importlib.machinery import SourceFileLoader
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
-from types import ModuleType
 
 import pytest
 
@@ -56,12 +55,12 @@ def task():
     ],
 )
 def test_a_change_is_seen_if_it_matters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, expression: str) -> None:
-    path, script = tmp_path / "script.py", ModuleType("script")
+    path = tmp_path / "script.py"
     path.write_text(f"{SCRIPT}\ndef check(): return {expression}\n")
-    script.__file__ = str(path)
+    script = module_from_spec(spec_from_file_location("script", path))
     monkeypatch.setenv("SOLD_1", "0")
     monkeypatch.setitem(sys.modules, "script", script)
-    SourceFileLoader("script", str(path)).exec_module(script)
+    script.__spec__.loader.exec_module(script)
     result, fingerprints = script.check(), ScriptState(script.check).fingerprints
     script.task()
     assert (ScriptState(script.check).fingerprints == fingerprints) == (script.check() == result)

@@ -1,12 +1,13 @@
 """Request ids: unique, spread out, and traceable to the lane they were born in."""
 
-import os
+import subprocess
+import sys
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.load.connections.request_ids import IdSpace, Origin, json_request_ids, request_ids
+from swarmproof.load.connections.request_ids import IdSpace, Origin
 
 
 @pytest.mark.parametrize("bits", [64, 53])
@@ -46,15 +47,15 @@ def test_a_flipped_bit_makes_an_id_of_nobody(bit: int) -> None:
     assert origin is None or origin.number > 1_000_000 or origin.lane != lane
 
 
-@pytest.mark.parametrize("request_ids", [request_ids, json_request_ids], ids=["all", "for JSON"])
-def test_a_forked_worker_has_ids_of_its_own(request_ids: IdSpace) -> None:
-    reading, writing = os.pipe()
-    child = os.fork()
-    if child == 0:
-        os.write(writing, request_ids.new_lane()[1].to_bytes(8, "big"))
-        os._exit(0)
-    os.waitpid(child, 0)
-    theirs = int.from_bytes(os.read(reading, 8), "big")
-    os.close(reading)
-    os.close(writing)
-    assert theirs != request_ids.new_lane()[1]
+@pytest.mark.parametrize("space", ["request_ids", "json_request_ids"], ids=["all", "for JSON"])
+def test_a_forked_worker_has_ids_of_its_own(space: str) -> None:
+    # In a new process, since pytest's has threads.
+    script = f"""
+import os
+from swarmproof.load.connections.request_ids import {space} as ids
+if os.fork():
+    os.wait()
+print(ids.new_lane()[1])
+"""
+    theirs, ours = subprocess.check_output([sys.executable, "-c", script], timeout=60).split()
+    assert theirs != ours
