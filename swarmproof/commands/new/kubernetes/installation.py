@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Final
 
 _NAME: Final = "swarmproof"
-_OLD_NAMES: Final = "swarmproof-old-names.pth"
 _WHEEL: Final = "Wheel-Version: 1.0\nGenerator: swarmproof\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 #: A requirement of an extra that workers may need, and its name.
 _OPTIONAL: Final = re.compile(r"""(([\w.-]+)(?:\[\w+\])?).*extra == ["'](?:stores|grpc|controls)["']""")
@@ -25,7 +24,6 @@ def pack_wheel() -> tuple[str, bytes]:
     """Return the name and contents of a wheel with the code that is running. The same code gives the same bytes."""
     installed, root = metadata.distribution(_NAME), Path(str(resources.files(_NAME)))
     files = {f"{_NAME}/{file.relative_to(root).as_posix()}": file.read_bytes() for file in sorted(_files_in(root))}
-    files[_OLD_NAMES] = Path(str(installed.locate_file(_OLD_NAMES))).read_bytes()
     info = f"{_NAME}-{installed.version}.dist-info"
     texts = {
         "METADATA": installed.read_text("METADATA") or installed.read_text("PKG-INFO"),
