@@ -14,7 +14,7 @@ from swarmproof.targets.kubernetes_api.labels import agent_name
 from swarmproof.targets.network.remote_program import LOADER, PYTHON_FLAGS
 from swarmproof.targets.runtime.errors import TargetError
 
-DEFAULT_IMAGE: Final = "docker.io/library/python:3.13-slim"
+DEFAULT_IMAGE: Final = "docker.io/library/python:3.15-slim"
 PERMISSIONS: Final = (
     Permission("get", "pods"),
     Permission("patch", "pods", "ephemeralcontainers"),
