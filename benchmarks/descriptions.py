@@ -9,16 +9,17 @@ import json
 import sys
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-import ryaml
+import yaml
 
 from swarmproof.commands.new.api.bodies import BodyBuilder
 from swarmproof.commands.new.api.candidates import find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.documents.parsing import parse, text_of_file
 from swarmproof.commands.new.api.fields import editable_fields
-from swarmproof.commands.new.api.parsing import parse
 
 BUDGET_CPU_S = 2.0
 SIZE_BYTES = 20_000_000
@@ -37,16 +38,17 @@ def resource(number: int) -> dict[str, Any]:
     return dict(json.loads(json.dumps({f"/things{number}": {"post": operation()}, f"/things{number}/{{id}}": item})))
 
 
-def generated() -> Iterator[tuple[str, bytes]]:
-    for name, dump in (("generated.json", json.dumps), ("generated.yaml", ryaml.dumps)):
+def generated() -> Iterator[tuple[str, str]]:
+    as_yaml = partial(yaml.dump, Dumper=yaml.CSafeDumper, sort_keys=False)
+    for name, dump in (("generated.json", json.dumps), ("generated.yaml", as_yaml)):
         count = SIZE_BYTES // len(dump({"paths": resource(0)}))
         paths = {path: one for number in range(count) for path, one in resource(number).items()}
-        yield name, dump({"openapi": "3.0.3", "paths": paths}).encode()
+        yield name, dump({"openapi": "3.0.3", "paths": paths})
 
 
-def read(name: str, data: bytes) -> tuple[int, int]:
+def read(name: str, text: str) -> tuple[int, int]:
     """Do what `swarmproof new api` does without the application. Returns the numbers of candidates and of bodies."""
-    description = Description(parse(data, name))
+    description = Description(parse(text, name))
     candidates, bodies = find_candidates(description), 0
     for one in candidates:
         if not one.skipped:
@@ -64,12 +66,12 @@ def main() -> int:
     files = parser.parse_args().files
     print("| description | MB | candidates | with a body | CPU s |\n|---|---|---|---|---|")
     slowest_s = 0.0
-    for name, data in ((path.name, path.read_bytes()) for path in files) if files else generated():
+    for name, text in ((path.name, text_of_file(path)) for path in files) if files else generated():
         began_s = time.process_time()
-        candidates, bodies = read(name, data)
+        candidates, bodies = read(name, text)
         cpu_s = time.process_time() - began_s
         slowest_s = max(slowest_s, cpu_s)
-        print(f"| {name} | {len(data) / 1e6:.1f} | {candidates} | {bodies} | {cpu_s:.2f} |", flush=True)
+        print(f"| {name} | {len(text) / 1e6:.1f} | {candidates} | {bodies} | {cpu_s:.2f} |", flush=True)
     return int(slowest_s > BUDGET_CPU_S)
 
 

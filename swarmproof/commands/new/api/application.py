@@ -12,11 +12,12 @@ from typing import Any, Final, NamedTuple
 from urllib.parse import urlsplit, urlunsplit
 
 from swarmproof.commands.new.api.description import Description, is_prefix
-from swarmproof.commands.new.api.neighbours import beside_file, beside_url
-from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES, parse
+from swarmproof.commands.new.api.documents.neighbours import beside_file, beside_url
+from swarmproof.commands.new.api.documents.parsing import parse, text_of_download, text_of_file
 from swarmproof.commands.new.api.script import target_text
 from swarmproof.commands.new.api.session import Login, download, origin_of
 from swarmproof.commands.new.protocol import NewFilesError
+from swarmproof.core.text_files import NotTextError
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES
 
@@ -106,9 +107,9 @@ class Application:
         if self._file is None:
             return None
         try:
-            with self._file.open("rb") as file:
-                document = parse(file.read(MAX_DESCRIPTION_BYTES + 1), str(self._file))
-            return Description(document, beside_file(self._file))
+            return Description(parse(text_of_file(self._file), str(self._file)), beside_file(self._file))
+        except NotTextError as error:
+            raise NewFilesError(str(error)) from None
         except OSError as error:
             reason = f"cannot read {self._file}: {error.strerror}"
             raise NewFilesError(f"{reason}; give a file, or a URL that starts with http:// or https://") from None
@@ -120,8 +121,8 @@ class Application:
         origin = self.origin if is_own else self._url.origin
         name = origin + self._url.path  # a query may hold a token
         headers = login.headers if is_own else {}
-        document = parse(download(origin + self._url.rest, name, headers), name)
-        return Description(document, beside_url(name, lambda url: download(url, url, headers)))
+        document = parse(text_of_download(download(origin + self._url.rest, name, headers), name), name)
+        return Description(document, beside_url(name, lambda url: text_of_download(download(url, url, headers), "it")))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
 
-from swarmproof.commands.new.api.neighbours import Neighbours
+from swarmproof.commands.new.api.documents.neighbours import Neighbours
 from swarmproof.commands.new.protocol import NewFilesError
 
 Node = dict[Any, Any]

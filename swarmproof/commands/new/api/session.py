@@ -21,8 +21,8 @@ from urllib.parse import urljoin, urlsplit
 import requests
 import urllib3
 
+from swarmproof.commands.new.api.documents.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.api.inventory import Inventory, Leftovers, Needs, OwnObject, State, kind_of
-from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import HIDDEN, redact, remember_secret

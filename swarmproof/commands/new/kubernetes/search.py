@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from swarmproof.core.text_files import open_text
 from swarmproof.systems.kubernetes.copying.kinds import KINDS
 from swarmproof.systems.kubernetes.copying.manifests import SUFFIXES, read_file, title
 from swarmproof.systems.kubernetes.copying.rendering import is_chart, read_settings, recipes_in
@@ -15,7 +16,7 @@ from swarmproof.systems.kubernetes.definition import RESOURCES
 #: Enough for deploy/kubernetes/overlays/staging.
 MAX_DEPTH: Final = 4
 #: A folder may also hold large data files.
-_READ_BYTES: Final = 1024 * 1024
+_READ_CHARS: Final = 1024 * 1024
 _KIND: Final = re.compile(r"""\bkind"?: *["']?(\w+)""")
 _APPLICATION_KINDS: Final = frozenset({*KINDS, "Namespace", "HTTPRoute", "GRPCRoute"})
 
@@ -91,8 +92,9 @@ def _sources_of(recipe: Path) -> Iterator[Path]:
 def _kinds_in(file: Path) -> set[str]:
     """Search the text, so that a manifest with a mistake is reported later instead of being overlooked."""
     if file.suffix in SUFFIXES and os.path.isfile(file):
-        with suppress(OSError), file.open("rb") as opened:
-            text = opened.read(_READ_BYTES).replace(b"\0", b"").decode(errors="ignore")  # it may be UTF-16
+        with suppress(OSError), open_text(file) as opened:
+            opened.reconfigure(errors="replace")
+            text = opened.read(_READ_CHARS)
             kinds = set(_KIND.findall(text)) if "apiVersion" in text else set()
             # The settings of several tools also have an apiVersion and a kind.
             return kinds if kinds & _APPLICATION_KINDS or ("metadata" in text and "Config" not in kinds) else set()

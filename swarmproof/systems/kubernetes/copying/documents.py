@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
+lazy import yaml
+
 #: Aliases can multiply a small file.
 _MAX_VALUES: Final = 1_000_000
 #: Later steps copy and search the objects recursively.
@@ -43,16 +45,12 @@ class DocumentError(ValueError):
         super().__init__(f"line {mark.line + 1}: {reason}" if mark else reason)
 
 
-def parse_documents(data: bytes) -> list[Any]:
+def parse_documents(text: str) -> list[Any]:
     """Return the documents that are not empty. They share no parts. Errors: DocumentError."""
     try:
-        # Windows PowerShell writes redirected output as UTF-16.
-        text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
         documents = _json_documents(text) or _yaml_documents(text)
         budget = iter(range(_MAX_VALUES))
         return [_copy(document, budget, _MAX_DEPTH) for document in documents if document is not None]
-    except UnicodeDecodeError:
-        raise DocumentError("it is not UTF-8 text") from None
     except RecursionError:
         raise DocumentError("it is nested too deeply") from None
 
@@ -68,8 +66,6 @@ def _json_documents(text: str) -> list[Any]:
 
 
 def _yaml_documents(text: str) -> list[Any]:
-    import yaml  # it comes with the extra
-
     try:
         events = yaml.parse(text, yaml.CBaseLoader if yaml.__with_libyaml__ else yaml.BaseLoader)
         return [_Builder(events).build(next(events)) for event in events if _kind(event) == "DocumentStart"]

@@ -8,13 +8,14 @@ from typing import Any, Final
 
 from swarmproof.core.redaction import remember, remember_secret
 from swarmproof.core.redaction.known import remember_declared, sparing
+from swarmproof.core.text_files import open_text
 from swarmproof.systems.kubernetes.copying.destination import Destination
 from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
 from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE, HelmOptions, is_chart, recipes_in, render
 from swarmproof.targets.kubernetes_api import Object
 
 SUFFIXES: Final = (".yaml", ".yml", ".json")
-_MAX_FILE_BYTES: Final = 16 * 1024 * 1024
+_MAX_FILE_CHARS: Final = 16 * 1024 * 1024
 _MAX_REPLICAS: Final = 1000
 
 
@@ -45,8 +46,8 @@ def read_manifests(
 def read_file(file: Path) -> list[Object]:
     """The objects in a plain file. Their secrets are not remembered. Errors: ValueError."""
     try:
-        with file.open("rb") as opened:
-            return list(_objects_in(opened.read(_MAX_FILE_BYTES + 1), str(file)))
+        with open_text(file) as opened:
+            return list(_objects_in(opened.read(_MAX_FILE_CHARS + 1), str(file)))
     except OSError as error:
         raise ValueError(f"cannot read {file}: {error.strerror}") from error
 
@@ -102,13 +103,13 @@ def _files(path: Path) -> list[Path]:
     return files
 
 
-def _objects_in(data: bytes, source: str) -> Iterator[Object]:
-    if len(data) > _MAX_FILE_BYTES:
-        raise ValueError(f"{source} is larger than {_MAX_FILE_BYTES >> 20} MiB")
+def _objects_in(text: str, source: str) -> Iterator[Object]:
+    if len(text) > _MAX_FILE_CHARS:
+        raise ValueError(f"{source} is larger than {_MAX_FILE_CHARS >> 20} MiB")
     try:
-        pending = parse_documents(data)
+        pending = parse_documents(text)
     except DocumentError as error:
-        hint = "; if it is a template, name its chart's folder" if b"{{" in data else ""
+        hint = "; if it is a template, name its chart's folder" if "{{" in text else ""
         raise ValueError(f"{source} is not a valid manifest: {error}{hint}") from None
     while pending:
         body = pending.pop(0)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact, remember
+from swarmproof.core.text_files import open_text
 from swarmproof.systems.kubernetes.copying.destination import Destination
 from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
 
@@ -49,8 +50,8 @@ def is_chart(recipe: Path) -> bool:
 
 def read_settings(file: Path) -> dict[str, Any]:
     """Return the mapping in a recipe or a values file. It is left to the tool to say what is wrong with one."""
-    with suppress(OSError, DocumentError):
-        return next((document for document in parse_documents(file.read_bytes()) if isinstance(document, dict)), {})
+    with suppress(OSError, DocumentError), open_text(file) as text:
+        return next((document for document in parse_documents(text.read()) if isinstance(document, dict)), {})
     return {}
 
 
@@ -62,7 +63,7 @@ def bypassed_kustomizations(paths: Sequence[Path]) -> Iterator[str]:
                 yield f"{recipe} is not applied, because `manifests` names files beside it; name the folder to apply it"
 
 
-def render(recipe: Path, helm: HelmOptions, destination: Destination) -> bytes:
+def render(recipe: Path, helm: HelmOptions, destination: Destination) -> str:
     """Return the manifests. The tools get no access to a cluster. Errors: ValueError with the command."""
     source = os.path.relpath((recipe if recipe.suffix == ".tgz" else recipe.parent).resolve())
     source = source if source.split(os.sep)[0] in (".", "..") else f"./{source}"  # not a repository or an option
@@ -97,8 +98,19 @@ def render(recipe: Path, helm: HelmOptions, destination: Destination) -> bytes:
             )
         for file in (recipe.with_name("values.yaml"), *helm.values):
             remember(read_settings(file))
+        for file in helm.values if is_chart(recipe) else ():
+            _require_text(file)
         raise ValueError(f"`{shown}` failed: {_reason(done.stderr, recipe.parent) or f'exit code {done.returncode}'}")
-    return done.stdout
+    return done.stdout.decode()
+
+
+def _require_text(file: Path) -> None:
+    """Helm's own message speaks of octets. Errors: ValueError."""
+    try:
+        with open_text(file) as text:
+            text.read()
+    except OSError as error:
+        raise ValueError(f"cannot read {file}: {error.strerror}") from None
 
 
 def _run(command: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
@@ -115,8 +127,8 @@ def _run(command: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
 def _definitions_in(manifests: bytes) -> set[str]:
     """Return the names of the CustomResourceDefinitions."""
     names = set()
-    with suppress(DocumentError):
-        for document in parse_documents(manifests) if b"CustomResourceDefinition" in manifests else ():
+    with suppress(ValueError):
+        for document in parse_documents(manifests.decode()) if b"CustomResourceDefinition" in manifests else ():
             match document:
                 case {"kind": "CustomResourceDefinition", "metadata": {"name": str(name)}}:
                     names.add(name)

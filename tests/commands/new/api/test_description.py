@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from swarmproof.commands.new.api.bodies import BodyBuilder, update_template
 from swarmproof.commands.new.api.candidates import MAX_TRIED, find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description, Unusable
+from swarmproof.commands.new.api.documents.parsing import parse, parse_part, text_of_download
 from swarmproof.commands.new.api.fields import editable_fields
-from swarmproof.commands.new.api.parsing import parse, parse_part
 from swarmproof.commands.new.api.skips import SkipKind
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.workloads.resources import templates
@@ -68,7 +68,7 @@ def read_all(document):
 
 
 def test_swagger_in_yaml_with_merge_keys_and_odd_scalars() -> None:
-    described = Description(parse(b"\xef\xbb\xbf" + NOTES.encode(), "it"))
+    described = Description(parse(NOTES, "it"))
     [one] = find_candidates(described)
     assert (described.prefix, one.create, one.item, one.skipped) == ("/v2", "/notes", "/notes/{id}", None)
     title = one.creates[0].schema["properties"]["title"]
@@ -97,7 +97,7 @@ def test_scalars_are_those_of_the_core_schema_wherever_they_stand() -> None:
             "@", written
         )
         expected = {meant: meant, "a": [meant] * 2, "b": [meant] * 2, "c": written, "d": f"so, {written}, then"}
-        assert repr(parse_part(text.encode(), "it")) == repr(expected | {"e": f"- {written}\n", "f": meant})
+        assert repr(parse_part(text, "it")) == repr(expected | {"e": f"- {written}\n", "f": meant})
 
 
 @pytest.mark.parametrize(
@@ -108,20 +108,21 @@ def test_scalars_are_those_of_the_core_schema_wherever_they_stand() -> None:
         (b'{"swagger": "1.2", "paths": {"/a": {}}}', "neither version"),
         (b'{"openapi": "3.1.0"}', "no paths"),
         (b'{"openapi": "3.1.0", ', "not valid"),
-        (b"\xff\xfe\x00", "not valid"),
+        (b"a: \0", r"control character U\+0000"),
+        (b"a: 1\nb: [1\nc: 2", "line 3"),
+        (b"a: !!bool maybe", "type of its tag"),
         (b"\n<!doctype html>", "HTML"),
         (b"a: !!python/name:os.getpid", "not valid"),
-        (b"a: {!!merge b: {}}", "not supported"),
-        (b"a: {<<: 1}", "must name a mapping"),
+        (b"a: {<<: 1}", "expected a mapping"),
         (b"[" * 100_000, "not valid"),
-        (b"a: " + b"{a: " * 100_000, "nested more than"),
-        (b"- " * 100_000 + b"a", "neither version"),
+        (b"a: " + b"{a: " * 100_000, "nesting depth"),
+        (b"- " * 100_000 + b"a", "nesting depth"),
     ],
     ids=lambda value: repr(value)[:24],
 )
 def test_what_is_no_description_is_refused_in_one_line(data: bytes, said: str) -> None:
     with pytest.raises(NewFilesError, match=said) as error:
-        parse(data, "it")
+        parse(data.decode(), "it")
     assert "\n" not in str(error.value)
 
 
@@ -129,13 +130,19 @@ def test_what_is_no_description_is_refused_in_one_line(data: bytes, said: str) -
 def test_aliases_are_never_expanded(level: str) -> None:
     levels = "".join(f"x{n + 1}: &x{n + 1} " + level.format(", ".join([f"*x{n}"] * 9)) + "\n" for n in range(40))
     text = NOTES.replace("paths:", f"x0: &x0 {{type: string}}\n{levels}paths:").replace("*text", "*x40")
-    read_all(parse(text.encode(), "it"))
+    read_all(parse(text, "it"))
+
+
+def test_a_merge_key_yields_to_the_mapping_and_to_earlier_sources() -> None:
+    text = "a: &a {p: 1, q: 1}\nb: &b {p: 2, r: 2}\nc: {q: 0, <<: [*a, *b]}\nd: [<<, '<<']"
+    document = parse_part(text, "it")
+    assert (document["c"], document["d"]) == ({"p": 1, "q": 0, "r": 2}, ["<<", "<<"])
 
 
 def test_merge_keys_copy_a_limited_number_of_members() -> None:
     wide = ", ".join(f"k{n}: 1" for n in range(2000))
     with pytest.raises(NewFilesError, match="merge keys"):
-        parse(f"{HEAD}a: &a {{{wide}}}\nb: [{'{<<: *a}, ' * 600}]".encode(), "it")
+        parse(f"{HEAD}a: &a {{{wide}}}\nb: [{'{<<: *a}, ' * 600}]", "it")
 
 
 def test_references_that_multiply_the_work_end_with_a_message(monkeypatch) -> None:
@@ -320,6 +327,6 @@ def test_any_member_may_have_any_value(changes: list) -> None:
 def test_damaged_yaml_is_read_or_refused(at: int, cut: int, inserted: bytes) -> None:
     data = NOTES.encode()
     try:
-        read_all(parse(data[:at] + inserted + data[at + cut :], "it"))
+        read_all(parse(text_of_download(data[:at] + inserted + data[at + cut :], "it"), "it"))
     except NewFilesError:
         pass

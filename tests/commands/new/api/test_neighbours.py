@@ -5,8 +5,29 @@ import os
 
 import pytest
 
+from swarmproof.commands.new.api.application import Application
 from swarmproof.commands.new.api.description import Description, Unusable
-from swarmproof.commands.new.api.neighbours import beside_file, beside_url
+from swarmproof.commands.new.api.documents.neighbours import beside_file, beside_url
+from swarmproof.commands.new.protocol import NewFilesError
+
+SAVED = ['{"openapi": "3.0.0", "paths": {"/café": {"$ref": "b"}}}', "openapi: 3.0.0\npaths:\n  /café: {$ref: b}\n"]
+
+
+def read_saved(folder, text: str, encoding: str, part_encoding: str) -> dict:
+    (folder / "api").write_text(text, encoding, newline="\r\n")
+    (folder / "b").write_text("summary: café", part_encoding)
+    described = Application(str(folder / "api"), "http://127.0.0.1:1", None, folder).read_file()
+    return described.resolve({"$ref": "#/paths/~1café"})
+
+
+@pytest.mark.parametrize("text", SAVED, ids=["json", "yaml"])
+def test_files_are_read_in_each_form_of_unicode_but_in_no_code_page(tmp_path, text: str) -> None:
+    for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "utf-32"):
+        assert read_saved(tmp_path, text, encoding, encoding) == {"summary": "café"}
+    with pytest.raises(NewFilesError, match=r"api is not .*save it as UTF-8$"):
+        read_saved(tmp_path, text, "cp1252", "utf-8")
+    with pytest.raises(Unusable, match=r"\bb\b.*save it as UTF-8"):
+        read_saved(tmp_path, text, "utf-8", "cp1252")
 
 
 def test_a_reference_is_relative_to_the_file_that_has_it(tmp_path) -> None:
@@ -45,7 +66,7 @@ def test_only_regular_files_in_the_folder_are_read(tmp_path, link: str, said: st
 def test_a_limited_number_of_urls_of_the_same_origin_is_asked_for(monkeypatch) -> None:
     def download(url):
         asked.append(url)
-        return json.dumps({"$ref": f"{len(asked)}.json"}).encode()
+        return json.dumps({"$ref": f"{len(asked)}.json"})
 
     asked, origin = [], "http://app.invalid"
     described = Description({"paths": {}}, beside_url(f"{origin}/docs/api.json?key=secret", download))
@@ -58,7 +79,7 @@ def test_a_limited_number_of_urls_of_the_same_origin_is_asked_for(monkeypatch) -
     ):
         with pytest.raises(Unusable, match="origin"):
             described.resolve({"$ref": link})
-    monkeypatch.setattr("swarmproof.commands.new.api.neighbours._MAX_DOCUMENTS", 7)
+    monkeypatch.setattr("swarmproof.commands.new.api.documents.neighbours._MAX_DOCUMENTS", 7)
     for _ in range(2):
         with pytest.raises(Unusable, match="only 7"):
             described.resolve({"$ref": "../a.json"})

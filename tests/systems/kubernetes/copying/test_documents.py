@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from swarmproof.systems.kubernetes.copying.documents import DocumentError, parse_documents
+from swarmproof.systems.kubernetes.copying.manifests import read_file
 from tests.systems.kubernetes.target_manifests import named, write_kubeconfig
 
 HEAD = "apiVersion: example.test/v1\nkind: Thing\nmetadata: {name: x}\n"
@@ -28,7 +29,7 @@ MISTAKES = ["a: *plainword", "a: !!int plainword", "a: [plainword: }", "a: {{ pl
 
 
 def test_values_have_kubectls_types() -> None:
-    text = b"a: &x 22:30\t\nb: =\nc: &x [curl, http://x/?a=1]\nd: [0644, 1e3, on, n]"
+    text = "a: &x 22:30\t\nb: =\nc: &x [curl, http://x/?a=1]\nd: [0644, 1e3, on, n]"
     expected = {"a": "22:30", "b": "=", "c": ["curl", "http://x/?a=1"], "d": [420, 1000, True, False]}
     assert parse_documents(text) == [expected]
 
@@ -38,8 +39,20 @@ def test_an_error_has_the_line_and_a_reason_but_not_the_text(has_libyaml: bool, 
     monkeypatch.setattr(yaml, "__with_libyaml__", has_libyaml)
     for mistake in (*MISTAKES, "a: !plainword!x b"):
         with pytest.raises(DocumentError, match=r"^line 4: \w+ \w+") as error:
-            parse_documents((HEAD + mistake).encode())
+            parse_documents(HEAD + mistake)
         assert "plainword" not in str(error.value)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-32"])
+def test_a_manifest_is_the_same_in_each_form_of_unicode(encoding: str, tmp_path: Path) -> None:
+    (file := tmp_path / "x.yaml").write_text(HEAD + "a: |\n  café\n", encoding, newline="\r\n")
+    assert read_file(file) == [named("Thing", "x", "example.test/v1") | {"a": "café\n"}]
+
+
+def test_a_manifest_in_a_code_page_is_refused_by_name(tmp_path: Path) -> None:
+    (file := tmp_path / "x.yaml").write_text(HEAD + "a: café\n", "cp1252")
+    with pytest.raises(ValueError, match=r"x\.yaml.*save it as UTF-8"):
+        read_file(file)
 
 
 @pytest.mark.extended
@@ -47,7 +60,7 @@ def test_size_and_depth_are_limited() -> None:
     doubling = "a: &x [1]\n" + "a: &x [*x, *x]\n" * 40
     for text in (doubling, "[" * 5000, '{"a":' * 5000, "a: &x [*x]", "a: \0"):
         with pytest.raises(DocumentError):
-            parse_documents(text.encode())
+            parse_documents(text)
 
 
 @pytest.mark.kubernetes
@@ -64,6 +77,7 @@ def test_kubectl_reads_the_same(tmp_path: Path) -> None:
 
     series = json.dumps(named("Thing", "x", "example.test/v1", a="\U0001f600")) * 2
     for data in (*((HEAD + body).encode() for body in BODIES), HEAD.encode("utf-16"), series.encode()):
-        assert repr(json.loads(json.dumps(parse_documents(data), sort_keys=True))) == repr(by_kubectl(data))
+        expected = by_kubectl(data)
+        assert repr(json.loads(json.dumps(read_file(tmp_path / "x.yaml"), sort_keys=True))) == repr(expected)
     for mistake in MISTAKES:
         assert by_kubectl((HEAD + mistake).encode()) is None

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urljoin, urlsplit
 
-from swarmproof.commands.new.api.parsing import MAX_DESCRIPTION_BYTES, containers, parse_part
+from swarmproof.commands.new.api.documents.parsing import MAX_DESCRIPTION_BYTES, containers, parse_part, text_of_file
 from swarmproof.commands.new.protocol import NewFilesError
 
 #: Some descriptions have a file for each operation, schema and parameter.
@@ -20,7 +20,7 @@ _MAX_LINK_CHARS: Final = 1000
 class Neighbours:
     """`base` is the description's URL. `read(url)` gets only URLs of that origin, each once."""
 
-    def __init__(self, base: str, read: Callable[[str], bytes]) -> None:
+    def __init__(self, base: str, read: Callable[[str], str]) -> None:
         self._base, self._read = base, read
         self._documents: dict[str, Any] = {}
         self._failures: dict[str, str] = {}
@@ -51,18 +51,18 @@ class Neighbours:
             raise NewFilesError("it is not at the description's origin")
         if len(self._documents) + len(self._failures) >= _MAX_DOCUMENTS or self._spent_s > _MAX_READING_S:
             raise NewFilesError(f"only {_MAX_DOCUMENTS} documents are read, within {_MAX_READING_S:.0f} s")
-        data = self._read(url) if self._size_bytes <= MAX_DESCRIPTION_BYTES else b""
-        self._size_bytes += len(data)
+        text = self._read(url) if self._size_bytes <= MAX_DESCRIPTION_BYTES else ""
+        self._size_bytes += len(text)
         if self._size_bytes > MAX_DESCRIPTION_BYTES:
             raise NewFilesError(f"the documents together are larger than {MAX_DESCRIPTION_BYTES >> 20} MB")
-        document = parse_part(data, "it")
+        document = parse_part(text, "it")
         for node in containers(document):  # so that a reference can be followed without knowing where it stands
             if isinstance(node, dict) and isinstance(node.get("$ref"), str):
                 node["$ref"] = _joined(url, node["$ref"][:_MAX_LINK_CHARS])
         return document
 
 
-def beside_url(url: str, download: Callable[[str], bytes]) -> Neighbours:
+def beside_url(url: str, download: Callable[[str], str]) -> Neighbours:
     """`download` raises NewFilesError, and follows no redirect to another origin."""
     return Neighbours(url.partition("#")[0].partition("?")[0], download)
 
@@ -70,15 +70,14 @@ def beside_url(url: str, download: Callable[[str], bytes]) -> Neighbours:
 def beside_file(description: Path) -> Neighbours:
     folder = description.parent.resolve()
 
-    def read(url: str) -> bytes:
+    def read(url: str) -> str:
         try:
             path = Path(os.path.realpath(unquote(urlsplit(url).path), strict=True))
             if not path.is_relative_to(folder):
                 raise NewFilesError("it is outside the description's folder")
             if not path.is_file():
                 raise NewFilesError("it is not a regular file")
-            with path.open("rb") as file:
-                return file.read(MAX_DESCRIPTION_BYTES + 1)
+            return text_of_file(path)
         except OSError as error:
             raise NewFilesError(str(error.strerror)) from None
         except ValueError:

@@ -1,0 +1,1 @@
+"""Turns the files and downloads of a description into data."""
