@@ -1,5 +1,6 @@
-# Two commands on a fresh machine (python3 and make): `make demo` and `make test`. Everything else is here for developers.
-PYTHON ?= python3
+# Two commands on a fresh machine (Python 3.15 and make): `make demo` and `make test`. Everything else is here for developers.
+IS_NEW_ENOUGH := -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null
+PYTHON ?= $(shell python3 $(IS_NEW_ENOUGH) && echo python3 || echo python3.15)
 VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
@@ -20,7 +21,7 @@ QUICK := $(addprefix tests/,core judge/checks judge/outages running/plan protoco
 # The long trials of `make soak`. docs/project/testing.md describes them.
 TRIALS := raft truth judge disk power fleet shop rollout search healthy planted clauses
 
-.PHONY: setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
+.PHONY: python setup setup-demo demo shop quick test test-changed test-further test-extended test-root test-truth test-site docs release-check zoo lint format soak clean help
 # Two installations into .venv must not overlap.
 .NOTPARALLEL:
 
@@ -38,21 +39,33 @@ help:
 	@echo "make zoo            plant every known bug and see whether it is found (hours)"
 	@echo "make setup          install all libraries and tools into .venv; make clean removes it"
 
+REQUIRE_PYTHON = $(PYTHON) $(IS_NEW_ENOUGH) || { \
+	echo "swarmproof needs Python 3.15 or newer. Get it from python.org or with 'uv python install 3.15', then put" \
+		"python3.15 on your PATH or run 'make PYTHON=/path/to/python'" >&2; exit 1; }
+
+# Prints the Python from which .venv is made.
+python:
+	@$(REQUIRE_PYTHON); echo $(PYTHON)
+
 setup: $(STAMP)
 setup-demo: $(DEMO_STAMP)
 
 $(STAMP): requirements.lock
 $(DEMO_STAMP): requirements-demo.lock
 $(STAMP) $(DEMO_STAMP): pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit("swarmproof needs Python 3.11 or newer, this is " + sys.version.split()[0]) if sys.version_info < (3, 11) else None'
-# A setup that was interrupted, or whose Python is gone, leaves a .venv without a working pip: it is made anew.
-	@$(BIN)/python -m pip --version >/dev/null 2>&1 || said=$$($(PYTHON) -m venv --clear $(VENV) 2>&1) || { \
+# A .venv is made anew if its setup was interrupted, or its Python is gone or too old.
+	@$(BIN)/python $(IS_NEW_ENOUGH) && $(BIN)/python -m pip --version >/dev/null 2>&1 && exit; \
+	$(REQUIRE_PYTHON); said=$$($(PYTHON) -m venv --clear $(VENV) 2>&1) || { \
 		rm -rf $(VENV); \
 		if $(PYTHON) -c 'import ensurepip' 2>/dev/null; then echo "cannot make $(VENV): $$said"; \
-		else echo "cannot make $(VENV): $(PYTHON) has no venv module; install it (Debian, Ubuntu: apt install python3-venv) and run make again"; fi >&2; \
+		else echo "cannot make $(VENV): $(PYTHON) has no venv module; install it (Debian, Ubuntu: apt install python3.15-venv) and run make again"; fi >&2; \
 		exit 1; }
 	@echo "installing $(filter %.lock,$^) into $(VENV) ..."
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r $(filter %.lock,$^)
+	@said=$$($(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --require-hashes -r $(filter %.lock,$^) 2>&1) || { \
+		printf '%s\n' "$$said"; \
+		case $$said in *maturin*|*[Ff]ailed*orjson*) echo "orjson has no wheel for Linux with a glibc older than 2.39, and building it needs Rust:" \
+			"install Rust (https://rustup.rs) and run make again";; esac; \
+		exit 1; } >&2
 # pip would compile on one core. Like pip, ignore the files that packages ship for other Python versions.
 # We use neither their tests nor Plotly's figure classes, which are two fifths of the demo's byte code.
 	@$(BIN)/python -W ignore -m compileall -qq -j 0 -x '/tests/|/plotly/graph_objs/' $(VENV)/lib || true
@@ -111,7 +124,7 @@ $(DOCS_VENV)/.installed: requirements-docs.lock $(STAMP)
 	@touch $@
 
 release-check:
-	@$(PYTHON) scripts/release_check.py $(ONLY)
+	@$(REQUIRE_PYTHON); $(PYTHON) scripts/release_check.py $(ONLY)
 
 zoo: setup
 	@$(BIN)/swarmproof zoo run --seeds $(or $(SEEDS),20)
@@ -138,14 +151,12 @@ SOAK_search = $(BIN)/python -m tests.running.search.soak
 SOAK_planted = $(BIN)/python -m tests.ground_truth.planted.sweep
 SOAK_clauses = $(BIN)/python -m tests.ground_truth.clauses $(CLAUSES)
 SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy $(OPTIONS)
-# Only for the former target `soak-variants`, whose cases are now in these jobs.
-SOAK_variants = $(BIN)/python -m pytest -q -n $(JOBS) --job extended --job soak
 
-soak: soak-$(or $(TRIAL),raft)
+TRIAL ?= raft
 
-soak-shop: JOBS = 2
-soak-%: setup
-	@$(or $(SOAK_$*),$(error there is no trial '$*'; choose from: $(TRIALS)))
+soak: JOBS = 2
+soak: setup
+	@$(or $(SOAK_$(TRIAL)),$(error there is no trial '$(TRIAL)'; choose from: $(TRIALS)))
 
 format: setup
 	@$(BIN)/ruff check --fix .

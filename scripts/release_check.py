@@ -26,7 +26,7 @@ Lane = Sequence[str]
 #: The lanes of a stage run side by side. Each job of the first stage needs the machine to itself. Those of the second
 #: wait for much of their time.
 STAGES: Final[Sequence[Sequence[Lane]]] = (
-    [("workflow", "run", "healthy", "newest-python", "field", "windows", "extended")],
+    [("workflow", "run", "healthy", "field", "windows", "extended")],
     [("containers", "kubernetes"), ("stores", "newest-stores", "soak")],
 )
 JOBS: Final = tuple(name for stage in STAGES for lane in stage for name in lane)

@@ -26,13 +26,17 @@ jobs:
       matrix:
         job: [workflow, run]
     container: &debian
-      image: python:3.11-bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
     steps: &steps
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
           fetch-depth: 0 # the job `healthy` installs the previous release
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - uses: dtolnay/rust-toolchain@stable # orjson has no wheel for Debian 12
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -57,7 +61,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [healthy, extended, stores, containers, field, windows, soak, newest-stores, newest-python]
+        job: [healthy, extended, stores, containers, field, windows, soak, newest-stores]
     container: *debian
     steps: *steps
 
@@ -87,7 +91,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - run: python -m pip install --only-binary ":all:" . pytest pytest-timeout
       - run: python -m pytest -c tests/platforms/standalone.ini tests/platforms
       - if: runner.os != 'Windows'

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 PUBLISHED_BEFORE = "2026-12-28"
-NODE = "nodejs=22.22.3"
+NODE = "nodejs=26"
 
 
 class Package(NamedTuple):

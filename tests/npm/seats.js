@@ -74,6 +74,7 @@ const libraries = {
   },
 
   "msgpack-rpc-lite"() {
+    require("util").isError = Error.isError; // the library calls this function, which Node.js no longer has
     // Its handlers are not given the connection, so each connection gets a server object.
     const accept = (socket) => {
       const server = require("msgpack-rpc-lite").createServer();

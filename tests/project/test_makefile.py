@@ -23,6 +23,9 @@ case "$*" in
     *ensurepip*) exit 1;;
 esac
 """
+TOO_OLD = """#!/bin/sh
+case "$*" in *version_info*) exit 1;; esac
+"""
 BROKEN = "#!/bin/sh\nexit 1\n"
 
 
@@ -57,7 +60,7 @@ def make(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 def test_python_without_venv_is_one_sentence_with_the_package_to_install(project: Path) -> None:
     done = make_setup(project, WITHOUT_VENV)
     assert done.returncode == 2
-    assert "./python has no venv module; install it (Debian, Ubuntu: apt install python3-venv)" in done.stderr
+    assert "./python has no venv module; install it (Debian, Ubuntu: apt install python3.15-venv)" in done.stderr
     assert len(done.stderr.splitlines()) == 2, "the sentence, and that make failed"
     assert not (project / ".venv").exists()
 
@@ -77,8 +80,41 @@ def test_a_whole_environment_is_kept(project: Path) -> None:
     assert not (project / "made").exists()
 
 
+def test_an_environment_of_an_older_python_is_made_anew(project: Path) -> None:
+    executable(project / ".venv" / "bin" / "python", TOO_OLD)
+    assert make_setup(project, WITH_VENV).returncode == 0
+    assert (project / "made").read_text() == "--clear\n"
+
+
+@pytest.mark.parametrize(
+    ("python3", "newer", "found"),
+    [(WITH_VENV, BROKEN, "python3"), (TOO_OLD, WITH_VENV, "python3.15")],
+    ids=["new", "old"],
+)
+def test_make_finds_a_python_that_is_new_enough(project, monkeypatch, python3, newer, found):
+    executable(project / "bin/python3", python3)
+    executable(project / "bin/python3.15", newer)
+    monkeypatch.setenv("PATH", str(project / "bin"), prepend=os.pathsep)
+    assert make(project, "-s", "python").stdout.split() == [found]
+
+
+def test_without_such_a_python_make_says_how_to_get_one(project: Path) -> None:
+    done = make_setup(project, TOO_OLD)
+    assert (done.returncode, "uv python install 3.15" in done.stderr) == (2, True)
+    assert not (project / ".venv").exists()
+
+
+@pytest.mark.parametrize(
+    ("said", "names_rust"), [("Failed to build 'orjson'", True), ("No space left on device", False)]
+)
+def test_a_failed_build_of_orjson_names_rust(project, said, names_rust):
+    executable(project / ".venv/bin/python", f'#!/bin/sh\ncase "$*" in *install*) echo "{said}" >&2; exit 1;; esac\n')
+    done = make_setup(project, WITH_VENV)
+    assert (done.returncode, said in done.stderr, "Rust" in done.stderr) == (2, True, names_rust)
+
+
 def locks_to_install(project: Path, target: str) -> list[str]:
-    return re.findall(r"--require-hashes -r (.*)", make(project, "-n", target).stdout)
+    return re.findall(r"--require-hashes -r (\S+)", make(project, "-n", target).stdout)
 
 
 def test_the_demo_installs_its_lock_and_other_targets_add_the_rest(project: Path) -> None:
@@ -109,7 +145,6 @@ def test_the_help_fits_on_half_a_screen(project: Path) -> None:
 @pytest.mark.parametrize(
     ("trial", "command"),
     [
-        ("variants", "--job extended"),
         ("truth", "pytest tests/ground_truth"),
         ("judge", "transactions.agreement --histories"),
         ("disk", "fuse.model --examples"),
@@ -121,9 +156,8 @@ def test_the_help_fits_on_half_a_screen(project: Path) -> None:
         ("healthy", "ground_truth.healthy"),
     ],
 )
-def test_a_trial_also_runs_under_its_former_target(project: Path, trial: str, command: str) -> None:
+def test_a_trial_runs_its_command(project: Path, trial: str, command: str) -> None:
     assert command in make(project, "-n", "soak", f"TRIAL={trial}", "RUNS=7").stdout
-    assert command in make(project, "-n", f"soak-{trial}", "RUNS=7").stdout
 
 
 @pytest.mark.parametrize("target", ["test-further", "test-extended", "test-root", "test-truth", "soak"])
