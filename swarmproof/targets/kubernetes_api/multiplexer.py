@@ -1,4 +1,4 @@
-"""Many TCP connections in one byte stream. It is also sent to pods, so it needs only Python 3.9's library.
+"""Many TCP connections in one byte stream. It is also sent to pods, so it needs only Python 3.11's library.
 
 In the relay, it carries the load itself. So one thread serves all sockets, and sends their frames together: each
 message costs time in the API server, the kubelet and the container runtime.

@@ -1,6 +1,6 @@
 """Sends a program of ours to the standard input of a Python in a container, so that any image with Python can run it.
 
-The program's modules may import only the standard library and each other.
+The program's modules may import only the standard library and each other, and must run on Python 3.11.
 """
 
 import importlib

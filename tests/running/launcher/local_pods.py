@@ -18,15 +18,15 @@ from swarmproof.targets.kubernetes_api.shared_socket import SharedSocket
 class LocalPod:
     """It is also the `Channel` of an `exec`. The agent gets a private folder and socket, as it has in a pod."""
 
-    def __init__(self, folder: Path, command: Sequence[str]) -> None:
+    def __init__(self, folder: Path, command: Sequence[str], python: str = sys.executable) -> None:
         name = secrets.token_hex(8)
         main = manifest.MAIN.replace(agent.MAIN_SOCKET[1:], name)
         private = f"vars(module).update(SCRATCH='{folder}', FILES='{folder}/files', MAIN_SOCKET=chr(0) + '{name}')"
         program = command[-1].replace("module.main()", f"{private}; module.main()")
         ours, theirs = socket.socketpair()
-        self.main = subprocess.Popen([sys.executable, "-Sc", main, "60"])
+        self.main = subprocess.Popen([python, "-Sc", main, "60"])
         with theirs:
-            self.agent = subprocess.Popen([sys.executable, *command[1:-1], program], stdin=theirs, stdout=theirs)
+            self.agent = subprocess.Popen([python, *command[1:-1], program], stdin=theirs, stdout=theirs)
         self._socket = SharedSocket(ours)
         self.set_timeout, self.close = self._socket.settimeout, self._socket.close
 

@@ -22,6 +22,7 @@ from swarmproof.running.launcher.pods.session import COMMAND, Session
 from tests.running.launcher import local_pods
 from tests.running.search.orders import write_plan
 from tests.support.console import assert_exit
+from tests.support.container_python import CONTAINER_PYTHON
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.further
@@ -34,7 +35,7 @@ CONNECT = "import socket, sys; master = socket.create_connection(('127.0.0.1', s
 @pytest.fixture
 def start(tmp_path):
     def start(command=BARE):
-        pod = local_pods.LocalPod(tmp_path, command)
+        pod = local_pods.LocalPod(tmp_path, command, CONTAINER_PYTHON if command is BARE else sys.executable)
         keep(pod.main)
         stack.callback(pod.main.kill)
         keep(pod.agent)

@@ -206,7 +206,7 @@ class WorkerJob:
         if session.installation is None:
             output = last_words(redact(session.errors.decode(errors="replace")).splitlines())
             if session.errors:
-                raise TargetNotStarted(f"the image {image} needs Python 3.11 or later as `python3`; it wrote: {output}")
+                raise TargetNotStarted(f"the image {image} needs Python 3.15 or later as `python3`; it wrote: {output}")
             self._fail(f"the worker pod {session.pod} {self.why_ended(session.pod) or 'did not answer'}", session.pod)
         if difference := _difference(session.installation, expected):
             raise TargetNotStarted(f"the image {image} {difference}; {_REBUILD}")

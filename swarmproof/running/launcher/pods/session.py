@@ -31,6 +31,7 @@ from swarmproof.targets.kubernetes_api.tunnel import Tunnel
 from swarmproof.targets.network.remote_program import LOADER, sources_of
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
+MODULES: Final = tuple(module.__name__ for module in (multiplexer, tunnel_loop, archive_module, agent))
 #: Not isolated, because the agent must see the packages that the worker will.
 COMMAND: Final = ("python3", "-P", "-c", f"{LOADER}module.main()")
 #: A pod that is silent for this long is gone with its node or its route. One that is short of CPU answers sooner.
@@ -73,7 +74,7 @@ class Session:
             window_bytes=agent.WINDOW_BYTES,
         )
         self._loop = self._tunnel.loop
-        self._tunnel.start(sources_of(module.__name__ for module in (multiplexer, tunnel_loop, archive_module, agent)))
+        self._tunnel.start(sources_of(MODULES))
 
     def send_files(self, archive: bytes) -> None:
         for start in range(0, len(archive), PIECE_BYTES):

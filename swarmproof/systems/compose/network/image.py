@@ -17,7 +17,7 @@ from swarmproof.targets.runtime.errors import TargetError
 IMAGE_VARIABLE: Final = "SWARMPROOF_SIDECAR_IMAGE"
 ADVICE: Final = f"set {IMAGE_VARIABLE} to a local image with Python 3.11 or later, such as python:3-slim"
 _WITHIN_S: Final = 60.0
-_MODULES: Final = (
+MODULES: Final = (
     "swarmproof.targets.network.packets",
     "swarmproof.targets.network.impairing",
     "swarmproof.targets.network.interception",
@@ -27,7 +27,8 @@ _MODULES: Final = (
 )
 _LIST_FILES: Final = """\
 import encodings.ascii, encodings.idna
-print(json.dumps([getattr(m, key, None) for m in list(sys.modules.values()) for key in ("__file__", "__cached__")]))
+specs = [module.__spec__ for module in list(sys.modules.values())]
+print(json.dumps([getattr(spec, key, None) for spec in specs for key in ("origin", "cached")]))
 """
 ARGUMENTS: Final = (*PYTHON_FLAGS, LOADER + "module.main()")
 
@@ -57,7 +58,7 @@ def provide(engine: Engine, labels: Mapping[str, str]) -> dict[str, Any]:
 
 
 def sources() -> list[tuple[str, str]]:
-    return sources_of(_MODULES)
+    return sources_of(MODULES)
 
 
 def pack_interpreter() -> Interpreter:

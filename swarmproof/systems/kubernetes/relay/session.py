@@ -27,6 +27,7 @@ from swarmproof.targets.network.remote_program import LOADER, PYTHON_FLAGS, sour
 from swarmproof.targets.runtime.errors import TargetError
 
 #: It must be run by `exec`: the output of a container's own command is also written to the node's logs.
+MODULES: Final = (multiplexer.__name__, inside.__name__)
 COMMAND: Final = ("python3", *PYTHON_FLAGS, f"{LOADER}module.main()")
 #: These errors of `connect` come from the Service or the network. Any other is the relay's.
 _OF_SERVICE: Final = frozenset(
@@ -46,7 +47,7 @@ class Session:
         self._failure = ""
         self._tunnel = Tunnel(channel, self._handle, self._on_end, heartbeat_s=HEARTBEAT_S, silence_s=SILENCE_S)
         self._loop = self._tunnel.loop
-        self._tunnel.start(sources_of([multiplexer.__name__, inside.__name__]))
+        self._tunnel.start(sources_of(MODULES))
         self._greeted.wait()
         if self.ended.is_set():
             raise TargetError(self._failure)

@@ -6,7 +6,6 @@ import signal
 import socket
 import struct
 import subprocess
-import sys
 import time
 from contextlib import ExitStack, closing, suppress
 from types import SimpleNamespace
@@ -19,6 +18,7 @@ from swarmproof.systems.kubernetes.relay.listener import Listener
 from swarmproof.systems.kubernetes.relay.manifest import MAIN
 from swarmproof.systems.kubernetes.relay.session import COMMAND, Session
 from swarmproof.targets.kubernetes_api.channel import STDOUT
+from tests.support.container_python import CONTAINER_PYTHON
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.further
@@ -43,8 +43,8 @@ def relay():
     name, health = secrets.token_hex(8), Health()
     with ExitStack() as stack:
         keep = stack.enter_context
-        main = keep(subprocess.Popen([sys.executable, "-Sc", MAIN, name]))
-        command = [sys.executable, *COMMAND[1:], name]
+        main = keep(subprocess.Popen([CONTAINER_PYTHON, "-Sc", MAIN, name]))
+        command = [CONTAINER_PYTHON, *COMMAND[1:], name]
         program = keep(subprocess.Popen(command, bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         server = keep(socket.create_server(("127.0.0.1", 0)))
         address, session = server.getsockname(), keep(closing(Session(Pipes(program), health)))
