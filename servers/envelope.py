@@ -61,6 +61,7 @@ from swarmproof.servers.log_lines import log
 from swarmproof.servers.metrics import ConnectionCollector, CounterSource, serve_metrics
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
 from swarmproof.servers.workers import Worker, serve_in_workers
+lazy from swarmproof.servers.bugs.envelope import BUGS
 
 DEFAULT_PORT = 9000
 MAX_CLIENTS = 100
@@ -312,8 +313,6 @@ class SlowEnvelopeConnection(EnvelopeConnection):
 
 
 def _connection_with(bug: str) -> type[EnvelopeConnection]:
-    from swarmproof.servers.bugs.envelope import BUGS
-
     return planted(bug, BUGS, "envelope")
 
 

@@ -27,6 +27,7 @@ from swarmproof.servers.log_lines import log
 from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 from swarmproof.servers.serving import Acceptor, listen, run, serve_until_stopped
 from swarmproof.servers.structures_state import Structures
+lazy from swarmproof.servers.bugs.structures import BUGS
 
 DEFAULT_PORT = 9600
 MAX_CLIENTS = 10_000
@@ -99,8 +100,6 @@ def main() -> int:
 
 
 def _structures_with(bug: str) -> type[Structures]:
-    from swarmproof.servers.bugs.structures import BUGS
-
     return planted(bug, BUGS, "structures")
 
 

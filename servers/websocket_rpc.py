@@ -17,6 +17,7 @@ from swarmproof.servers.bugs.planting import add_bug_option, planted
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.serving import run
 from swarmproof.servers.websocket_serving import Refusal, WebSocketConnection, serve_websocket, websocket_parser
+lazy from swarmproof.servers.bugs.websocket_rpc import BUGS
 
 DEFAULT_PORT = 8082
 UNSUPPORTED_DATA = 1003  # RFC 6455, 7.4.1: "an endpoint that understands only text data"
@@ -98,8 +99,6 @@ def main() -> int:
 
 
 def _connection_with(bug: str) -> type[WebSocketConnection]:
-    from swarmproof.servers.bugs.websocket_rpc import BUGS
-
     return planted(bug, BUGS, "websocket_rpc")
 
 

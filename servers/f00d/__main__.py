@@ -23,6 +23,7 @@ from swarmproof.servers.f00d.script import DEFAULT_DELAY_S, BadScript, Mode, Scr
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.metrics import ConnectionCollector, serve_metrics_port
 from swarmproof.servers.serving import run, serve_until_stopped
+lazy from swarmproof.servers.bugs.f00d import BUGS
 
 DEFAULT_PORT = 9000
 MAX_CLIENTS = 10_000  # thousands of devices, each with its connection
@@ -133,8 +134,6 @@ def main() -> int:
 
 
 def _connection_with(bug: str) -> type[DeviceConnection]:
-    from swarmproof.servers.bugs.f00d import BUGS
-
     return planted(bug, BUGS, "f00d")
 
 

@@ -20,6 +20,8 @@ from swarmproof.servers.raft.peers import Membership, PeerConnection, PeerLink
 from swarmproof.servers.raft.state_machine import SnapshotUnreadable
 from swarmproof.servers.raft.types import CoreConfig, InvariantBroken
 from swarmproof.servers.serving import Acceptor, CannotServe, address_text, listen, run, serve_until_stopped
+lazy from swarmproof.servers.bugs.planting import planted
+lazy from swarmproof.servers.bugs.raft import BUGS
 
 # Every peer dials once; a few more for those that come back before their old connection is seen to be gone.
 MAX_PEER_CONNECTIONS = 64
@@ -129,9 +131,6 @@ def open_node(arguments: Arguments, directory: Path, client_socket: socket.socke
 
 
 def _node_with(bug: str) -> type[RaftNode]:
-    from swarmproof.servers.bugs.planting import planted
-    from swarmproof.servers.bugs.raft import BUGS
-
     return planted(bug, BUGS, "raft")
 
 

@@ -13,6 +13,11 @@ from swarmproof.core.details import ask_for_details
 from swarmproof.core.exit_codes import EXIT_INVALID
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.commands.acceptance_tests.election_test import election_test as run_election_test
+lazy from swarmproof.commands.acceptance_tests.integration_test import integration_test as run_integration_test
+lazy from swarmproof.commands.acceptance_tests.plan_election import plan_election_test
+lazy from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
+lazy from swarmproof.protocols.errors import LocalProtocolError
 
 BAD_CLIENTS = "8"  # one of each kind in swarmproof.protocols.hostile
 
@@ -85,16 +90,12 @@ def integration_test(
 
     Example: `swarmproof integration-test --port 9000 --clients 20 --frames 50 --bad-clients 40`
     """
-    from swarmproof.commands.acceptance_tests.integration_test import integration_test as run_test
-    from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
-    from swarmproof.protocols.errors import LocalProtocolError
-
     try:
         widths = parse_field_bytes(field_bytes or "")
         layout = Layout(parse_byte_order(byte_order), parse_byte_order(frame_byte_order), **widths)
     except LocalProtocolError as error:
         raise TargetError(str(error)) from None
-    passed = run_test(
+    passed = run_integration_test(
         port,
         host=host,
         clients=clients,
@@ -132,16 +133,12 @@ def election_test(
     if plan is not None:
         if ports is not None:
             raise TargetError("--ports cannot be used with a PLAN, which sets its own ports")
-        from swarmproof.commands.acceptance_tests.plan_election import plan_election_test
-
         if details:
             ask_for_details()
         raise typer.Exit(plan_election_test(plan, say, root=keep or Path("runs"), within_s=within))
     if within is not None or details:
         raise TargetError(f"{'--details' if within is None else '--within'} needs a PLAN")
-    from swarmproof.commands.acceptance_tests.election_test import election_test as run_test
-
-    raise typer.Exit(0 if run_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)
+    raise typer.Exit(0 if run_election_test(write, ports=_ports(ports), directory=keep) else EXIT_INVALID)
 
 
 def _ports(text: str | None) -> list[int] | None:

@@ -8,6 +8,12 @@ import typer
 
 from swarmproof.commands.options import say
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.protocols.host import BadHost
+lazy from swarmproof.systems.kubernetes.leftovers import Cleaner
+lazy from swarmproof.targets.kubernetes_api import Cluster
+lazy from swarmproof.targets.stores.address import PASSWORD_VARIABLE
+lazy from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
+lazy from swarmproof.targets.stores.run_notes import RunNote, is_mark
 
 
 def clean(
@@ -46,18 +52,10 @@ def clean(
         raise TargetError("--namespace and --run need a value")
     if force and run is None:
         raise TargetError("others may be using the cluster, so --force needs --run ID; --dry-run lists the runs")
-    from swarmproof.systems.kubernetes.leftovers import Cleaner
-    from swarmproof.targets.kubernetes_api import Cluster
-
     Cleaner(Cluster(context or "", kubeconfig), say, only=run or "", force=force, dry_run=dry_run).clean(namespace)
 
 
 def _clean_store(host: str, run: str | None, tls_ca: str | None, *, force: bool, dry_run: bool) -> None:
-    from swarmproof.protocols.host import BadHost
-    from swarmproof.targets.stores.address import PASSWORD_VARIABLE
-    from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper
-    from swarmproof.targets.stores.run_notes import RunNote, is_mark
-
     if run is not None and not is_mark(run):
         raise TargetError("--run takes the eight hex digits that the run's preflight printed")
     try:

@@ -21,6 +21,7 @@ from swarmproof.commands.rehearsal import TryCommand, try_
 from swarmproof.commands.starting import start
 from swarmproof.commands.worker import worker
 from swarmproof.commands.zoo.commands import app as zoo_app
+lazy from swarmproof.records.run.versions import versions
 
 #: The groups of `--help`, in order.
 _BY_TASK: Final[dict[str, Sequence[Callable[..., Any]]]] = {
@@ -100,8 +101,6 @@ for task, commands in _BY_TASK.items():
 
 def _say_version(wanted: bool) -> None:
     if wanted:
-        from swarmproof.records.run.versions import versions
-
         found = versions()
         print(f"swarmproof {found.pop('swarmproof')} ({', '.join(f'{name} {one}' for name, one in found.items())})")
         raise typer.Exit

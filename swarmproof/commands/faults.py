@@ -5,6 +5,10 @@ from typing import Annotated
 import typer
 
 from swarmproof.commands.options import say
+lazy from swarmproof.faults.catalogue import CATALOGUE
+lazy from swarmproof.targets.network.proxy.alone import serve_alone
+lazy from swarmproof.targets.network.proxy.toxics import TOXICS
+lazy from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS
 
 
 def faults() -> None:
@@ -12,10 +16,6 @@ def faults() -> None:
 
     Example: `swarmproof faults`
     """
-    from swarmproof.faults.catalogue import CATALOGUE
-    from swarmproof.targets.network.proxy.toxics import TOXICS
-    from swarmproof.targets.network.proxy.toxics.http import EXAMPLES, REPLACE, STATUS
-
     width = max(map(len, CATALOGUE))
     for name, kind in CATALOGUE.usable().items():
         options = "".join(f" {option.name}={option.example}" for option in kind.accepts)
@@ -50,6 +50,4 @@ def proxy(
 
     Example: `swarmproof proxy --listen 127.0.0.1:9100 --upstream 127.0.0.1:9000 --toxic latency=50ms±10ms`
     """
-    from swarmproof.targets.network.proxy.alone import serve_alone
-
     raise typer.Exit(serve_alone(listen, upstream, toxics or [], say))

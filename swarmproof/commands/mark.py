@@ -1,14 +1,24 @@
 """`swarmproof mark`: record a fault that somebody else causes."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from swarmproof.commands.options import RUNS, say
-
-if TYPE_CHECKING:
-    from swarmproof.records.run_directory import RunDirectory
+lazy from swarmproof.core.portable import system
+lazy from swarmproof.records.marks import (
+    MARKS_JSONL,
+    MarkError,
+    add_later,
+    finished_load,
+    is_loading,
+    length_s,
+    mark_now,
+)
+lazy from swarmproof.records.moments import seconds_into_load
+lazy from swarmproof.records.periods import parse_duration_s
+lazy from swarmproof.records.run_directory import RunDirectory
 
 
 def mark(
@@ -31,10 +41,6 @@ def mark(
 
     Example: `swarmproof mark failover`, `swarmproof mark failover --run runs/latest --at 14:03:20`
     """
-    from swarmproof.records.marks import MarkError
-    from swarmproof.records.periods import parse_duration_s
-    from swarmproof.records.run_directory import RunDirectory
-
     try:
         for_s = 0.0 if length is None else parse_duration_s(length)
     except ValueError as error:
@@ -51,9 +57,6 @@ def mark(
 
 
 def _running(path: Path | None) -> RunDirectory:
-    from swarmproof.records.marks import MarkError, is_loading
-    from swarmproof.records.run_directory import RunDirectory
-
     # Names begin with the time, so the newest comes first.
     folders = sorted({folder.resolve() for folder in RUNS.glob("*")}, reverse=True)
     if found := next(filter(is_loading, [RunDirectory.open(path)] if path else map(RunDirectory, folders)), None):
@@ -65,17 +68,11 @@ def _running(path: Path | None) -> RunDirectory:
 
 
 def _mark_now(run: RunDirectory, name: str, for_s: float) -> None:
-    from swarmproof.records.marks import mark_now
-
     record = mark_now(run, name, for_s)
     say(f'marked "{record.target}" at {record.elapsed_s:.1f} s of {run.path}')
 
 
 def _add_later(run: RunDirectory, name: str, at: str, for_s: float) -> None:
-    from swarmproof.core.portable import system
-    from swarmproof.records.marks import MARKS_JSONL, MarkError, add_later, finished_load, length_s
-    from swarmproof.records.moments import seconds_into_load
-
     load = finished_load(run)
     try:
         at_s = seconds_into_load(at, load.start_time, length_s(load))

@@ -31,6 +31,13 @@ from swarmproof.commands.options import (
     say,
 )
 from swarmproof.commands.search import repeat_run
+lazy from swarmproof.commands.run_arguments import read_arguments
+lazy from swarmproof.report.text.printer import Printer
+lazy from swarmproof.running.api.execution import open_plan, request_for
+lazy from swarmproof.running.api.options import RunOptions
+lazy from swarmproof.running.plan.built_in import built_in_plans
+lazy from swarmproof.running.plan.errors import PlanError
+lazy from swarmproof.running.run import supervise
 
 LAUNCH = "swarmproof.launch"
 OPENER = "swarmproof.opener"
@@ -42,10 +49,6 @@ class RunCommand(typer.core.TyperCommand):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if {"-h", "--help"} & set(args) or not (args or Path("locust.conf").is_file()):
             return super().parse_args(ctx, args)
-        from swarmproof.commands.run_arguments import read_arguments
-        from swarmproof.report.text.printer import Printer
-        from swarmproof.running.api.execution import open_plan
-
         opener = ctx.meta[OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
         answer = read_arguments(args, self.value_counts(), opener)
         for sentence in dict.fromkeys(answer.warnings):
@@ -147,11 +150,6 @@ def run(
     """
     given = dict(locals())  # each override of `run_plan` is a parameter of the same name
 
-    from swarmproof.running.api.execution import request_for
-    from swarmproof.running.api.options import RunOptions
-    from swarmproof.running.plan.errors import PlanError
-    from swarmproof.running.run import supervise
-
     overrides = {name: given[name] for name in RunOptions.__annotations__}
     launch = context.meta.get(LAUNCH, {}) if context else {}
     opened = context.meta[OPENER](plan) if context and OPENER in context.meta else None
@@ -169,8 +167,6 @@ def plans() -> None:
 
     Example: `swarmproof plans`
     """
-    from swarmproof.running.plan.built_in import built_in_plans
-
     found = built_in_plans()
     width = max(map(len, found), default=0)
     for name, title in found.items():

@@ -9,6 +9,13 @@ import typer
 
 from swarmproof.commands.options import Host, Options, Prometheus, PrometheusCa, PrometheusHeader, PrometheusQuery
 from swarmproof.commands.plans import LAUNCH, OPENER, RunCommand
+lazy from swarmproof.records.durations import parse_duration_s
+lazy from swarmproof.report.text.printer import Printer
+lazy from swarmproof.running.api.execution import PLAN_ERRORS, request_for
+lazy from swarmproof.running.plan.errors import PlanError
+lazy from swarmproof.running.plan.overrides import parsed
+lazy from swarmproof.running.rehearsal.session import TryOptions, rehearse
+lazy from swarmproof.targets.runtime.program import common_errors
 
 _EXIT_FAILED: Final = 1
 #: The options of a run that say how much load there is. Locust's settings may hold them, so they are not refused.
@@ -30,10 +37,6 @@ def _failing_on_mistakes() -> Iterator[None]:
     except typer.Exit:
         raise
     except Exception as error:
-        from swarmproof.report.text.printer import Printer
-        from swarmproof.running.api.execution import PLAN_ERRORS
-        from swarmproof.targets.runtime.program import common_errors
-
         if not isinstance(error, (*PLAN_ERRORS, *common_errors())):
             raise
         Printer().error(str(error))
@@ -46,8 +49,6 @@ class TryCommand(RunCommand):
             return super().parse_args(ctx, args)
 
     def usable(self, words: list[str]) -> list[str]:
-        from swarmproof.report.text.printer import Printer
-
         ignored = [word.partition("=")[0] for word in words if word.startswith(_OF_LOAD) and word not in _ONE_USER]
         options = (value.partition("=")[0] for flag, value in pairwise(words) if flag == "-o")
         ignored += [f"--{name}" for name in options if name in _LOAD_OPTIONS]
@@ -88,12 +89,6 @@ def try_(
 
     Example: `swarmproof try plan.toml`, `swarmproof try locustfile.py -H http://127.0.0.1:8000 --task buy -v`
     """
-    from swarmproof.records.durations import parse_duration_s
-    from swarmproof.running.api.execution import request_for
-    from swarmproof.running.plan.errors import PlanError
-    from swarmproof.running.plan.overrides import parsed
-    from swarmproof.running.rehearsal.session import TryOptions, rehearse
-
     with _failing_on_mistakes():
         if not (timeout_s := parsed("--task-timeout: ", parse_duration_s, task_timeout)):
             raise PlanError("--task-timeout must be more than 0")

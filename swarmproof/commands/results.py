@@ -9,6 +9,18 @@ from swarmproof.commands.options import Details, Markdown, Quiet, Thresholds, To
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.portable.text import with_patterns_expanded
 from swarmproof.running.api.startup import import_quickly
+lazy from swarmproof.commands.runs import compare_runs, report_runs, trend_of_paths
+lazy from swarmproof.judge.claims import known_claims
+lazy from swarmproof.judge.observations.tolerances import parse_tolerance
+lazy from swarmproof.records.exports import write_exports
+lazy from swarmproof.records.run_directory import RunDirectory, follow_latest
+lazy from swarmproof.records.storage.damage import open_salvaged
+lazy from swarmproof.report.outcome import check_path
+lazy from swarmproof.report.outcome import export as export_history
+lazy from swarmproof.report.text.printer import Printer
+lazy from swarmproof.report.text.progress_bar import progress_bar
+lazy from swarmproof.running.plan.overrides import parsed, typed_limits
+lazy from swarmproof.systems.reference.f00d_trend import trend as show_trend
 
 
 def check(
@@ -44,12 +56,6 @@ def check(
     Example: `swarmproof check runs/latest`, `swarmproof check history.jsonl --claims sequential`
     """
     import_quickly("swarmproof.report.outcome")
-    from swarmproof.judge.claims import known_claims
-    from swarmproof.records.run_directory import follow_latest
-    from swarmproof.report.outcome import check_path
-    from swarmproof.report.text.printer import Printer
-    from swarmproof.report.text.progress_bar import progress_bar
-
     claim = next((one for one in known_claims() if claims is not None and one == claims.replace("-", " ")), None)
     if claim is None and claims is not None:
         raise typer.BadParameter(f"{claims!r} must be one of: {', '.join(known_claims())}", param_hint="--claims")
@@ -76,9 +82,6 @@ def _amendments(tolerate: list[str], thresholds: list[str]) -> tuple[list[str], 
     """Parse them as `swarmproof run` does. Errors: PlanError."""
     if not (tolerate or thresholds):  # plans are slow to import
         return [], []
-    from swarmproof.judge.observations.tolerances import parse_tolerance
-    from swarmproof.running.plan.overrides import parsed, typed_limits
-
     return [str(parsed("--tolerate ", parse_tolerance, text)) for text in tolerate], typed_limits(thresholds)
 
 
@@ -102,12 +105,6 @@ def report(
 
     Example: `swarmproof report runs/latest`, `swarmproof report runs/*-demo --html trend.html`
     """
-    from swarmproof.commands.runs import report_runs
-    from swarmproof.records.exports import write_exports
-    from swarmproof.records.run_directory import RunDirectory
-    from swarmproof.report.text.printer import Printer
-    from swarmproof.report.text.progress_bar import progress_bar
-
     if details:
         ask_for_details()
     run_dirs, printer = with_patterns_expanded(run_dirs), Printer()
@@ -135,10 +132,6 @@ def compare(
 
     Example: `swarmproof compare before/latest after/latest --html compare.html --fail-if 'p50{*} > +25%'`
     """
-    from swarmproof.commands.runs import compare_runs
-    from swarmproof.report.text.printer import Printer
-    from swarmproof.report.text.progress_bar import progress_bar
-
     limits = fail_if or []
     printer = Printer()
     with progress_bar([run_a, run_b], printer):
@@ -157,11 +150,6 @@ def export(
 
     Example: `swarmproof export runs/latest -o - | head`
     """
-    from swarmproof.records.run_directory import RunDirectory
-    from swarmproof.records.storage.damage import open_salvaged
-    from swarmproof.report.outcome import export as export_history
-    from swarmproof.report.text.printer import Printer
-
     count, where = export_history(run_dir, output)
     for problem in open_salvaged(RunDirectory.open(run_dir))[0].damage.values():
         Printer().warn(f"{problem}; the export says so, and cannot be checked as valid")
@@ -182,9 +170,5 @@ def trend(
 
     Example: `swarmproof trend runs/*`, `swarmproof trend test-reports/*.json`
     """
-    from swarmproof.commands.runs import trend_of_paths
-    from swarmproof.report.text.printer import Printer
-    from swarmproof.systems.reference.f00d_trend import trend as show_trend
-
     if others := trend_of_paths(with_patterns_expanded(reports), Printer(), html):
         show_trend(others, say)

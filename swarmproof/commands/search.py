@@ -24,10 +24,22 @@ from swarmproof.commands.options import (
     Tolerate,
     Workers,
 )
+lazy from swarmproof.records.periods import parse_duration_s
+lazy from swarmproof.running.api.options import RunOptions, as_json
+lazy from swarmproof.running.plan.errors import PlanError
+lazy from swarmproof.running.plan.overrides import Overrides, parsed
+lazy from swarmproof.running.search.capacity.goal import Wishes
+lazy from swarmproof.running.search.capacity.results import find_capacity
+lazy from swarmproof.running.search.explore.explorer import Explorer, Scope, check_scope
+lazy from swarmproof.running.search.explore.results import summary_of
+lazy from swarmproof.running.search.repeat import repeat
+lazy from swarmproof.running.search.series import Series, Settings
+lazy from swarmproof.running.search.shrink.results import shrink_run
+lazy from swarmproof.running.search.variants import BasePlan
+lazy from swarmproof.targets.network.proxy.toxics.values import parse_bytes
 
 if TYPE_CHECKING:
     from swarmproof.running.api.execution import OpenedPlan
-    from swarmproof.running.search.series import Settings
 
 DEFAULT_BUDGET = "10m"
 #: About fifty runs that pass their recovery deadline.
@@ -86,11 +98,6 @@ def capacity(
 
     Example: `swarmproof capacity locustfile.py --host http://127.0.0.1:8000 --threshold 'p99 < 200ms'`
     """
-    from swarmproof.running.plan.overrides import Overrides
-    from swarmproof.running.search.capacity.goal import Wishes
-    from swarmproof.running.search.capacity.results import find_capacity
-    from swarmproof.running.search.variants import BasePlan
-
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
         workers=workers, kubernetes=kubernetes, seed=seed, options=options, host=host, private_logs=private_logs
@@ -138,12 +145,6 @@ def explore(
 
     Example: `swarmproof explore plan.toml --for 10m`
     """
-    from swarmproof.running.plan.overrides import Overrides
-    from swarmproof.running.search.explore.explorer import Explorer, Scope, check_scope
-    from swarmproof.running.search.explore.results import summary_of
-    from swarmproof.running.search.series import Series
-    from swarmproof.running.search.variants import BasePlan
-
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
         users,
@@ -190,20 +191,12 @@ def shrink(
 
     Example: `swarmproof shrink runs/latest --write bug.toml`
     """
-    from swarmproof.running.search.shrink.results import shrink_run
-
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     raise typer.Exit(shrink_run(run, plan, write, settings, private_logs=private_logs))
 
 
 def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], opened: OpenedPlan | None = None) -> int:
     """Run `--repeat` with the parameters of `swarmproof run` in `given`. Returns the exit code. Raises PlanError."""
-    from swarmproof.running.api.options import RunOptions, as_json
-    from swarmproof.running.plan.errors import PlanError
-    from swarmproof.running.plan.overrides import Overrides
-    from swarmproof.running.search.repeat import repeat
-    from swarmproof.running.search.variants import BasePlan
-
     for name in ("web", "dry_run", "expect_workers"):
         if given[name]:
             raise PlanError(
@@ -219,12 +212,6 @@ def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], o
 
 
 def _settings(out: Path, budget: str | None, max_disk: str | None, markdown: Path | None, **flags: bool) -> Settings:
-    from swarmproof.records.periods import parse_duration_s
-    from swarmproof.running.plan.errors import PlanError
-    from swarmproof.running.plan.overrides import parsed
-    from swarmproof.running.search.series import Settings
-    from swarmproof.targets.network.proxy.toxics.values import parse_bytes
-
     budget_s = math.inf if budget is None else parsed("--for: ", parse_duration_s, budget)
     if budget_s <= 0:
         raise PlanError("--for must be longer than zero, such as 10m")

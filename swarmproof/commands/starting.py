@@ -10,6 +10,11 @@ from swarmproof.running.api.startup import import_quickly, import_supervisor
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.program import Errors, run_as_program
+lazy from swarmproof.commands.new.protocol import NewFilesError
+lazy from swarmproof.report.comparison.gate import GateError
+lazy from swarmproof.running.api.execution import PLAN_ERRORS
+lazy from swarmproof.running.launcher.spare import start_spare
+lazy from swarmproof.systems.reference.f00d_trend import TrendError
 
 #: They start targets or inject faults, whatever their arguments.
 _UNIX_COMMANDS: Final = frozenset(
@@ -34,17 +39,10 @@ def _command_line(commands: Commands) -> None:
         require_unix(f"`swarmproof {sys.argv[1]}`")
     elif sys.argv[1:2] in (["run"], ["try"], ["election-test"]) or has_plan:
         if sys.argv[1] in ("run", "try") and "--dry-run" not in sys.argv:
-            from swarmproof.running.launcher.spare import start_spare
-
             start_spare()
         import_supervisor()
     commands()([with_home(word) for word in sys.argv[1:]])
 
 
 def _user_errors() -> Errors:
-    from swarmproof.commands.new.protocol import NewFilesError
-    from swarmproof.report.comparison.gate import GateError
-    from swarmproof.running.api.execution import PLAN_ERRORS
-    from swarmproof.systems.reference.f00d_trend import TrendError
-
     return *PLAN_ERRORS, GateError, NewFilesError, TrendError

@@ -5,6 +5,8 @@ from typing import Annotated
 import typer
 
 from swarmproof.commands.options import RUNS, Out, Quiet, Run
+lazy from swarmproof.commands.remote import send_down, send_fault, send_heal, show_status
+lazy from swarmproof.commands.up import up as run_up
 
 
 def up(
@@ -37,8 +39,6 @@ def up(
 
     Example: `swarmproof up envelope:9000 raft`
     """
-    from swarmproof.commands.up import up as run_up
-
     raise typer.Exit(run_up(targets or [], out, quiet=quiet, links=links, disks=disks, clocks=clocks, ack=ack))
 
 
@@ -51,8 +51,6 @@ def status(
 
     Example: `swarmproof status --watch`
     """
-    from swarmproof.commands.remote import show_status
-
     show_status(run, RUNS, watch=watch, as_json=as_json)
 
 
@@ -72,8 +70,6 @@ def fault(
 
     Example: `swarmproof fault kill leader --restart 5s`, `swarmproof fault link leader latency=50ms --for 10s`
     """
-    from swarmproof.commands.remote import send_fault
-
     raise typer.Exit(send_fault(run, RUNS, kind, " ".join(target or ["leader"]), heal_after))
 
 
@@ -85,8 +81,6 @@ def heal(
 
     Example: `swarmproof heal n1`
     """
-    from swarmproof.commands.remote import send_heal
-
     send_heal(run, RUNS, name)
 
 
@@ -95,6 +89,4 @@ def down(run: Run = None) -> None:
 
     Example: `swarmproof down`
     """
-    from swarmproof.commands.remote import send_down
-
     send_down(run, RUNS)

@@ -7,6 +7,10 @@ from typing import Annotated
 import typer
 
 from swarmproof.targets.runtime.errors import TargetError
+lazy from swarmproof.core.cores import usable_cores
+lazy from swarmproof.load.fleet.joining.address import MasterAddress
+lazy from swarmproof.running.launcher.scenarios import find_locustfiles
+lazy from swarmproof.running.launcher.worker_host import WorkerHost
 
 
 def worker(
@@ -30,11 +34,6 @@ def worker(
 
     Example: `swarmproof worker 10.0.0.5 --processes 4 --stay`
     """
-    from swarmproof.core.cores import usable_cores
-    from swarmproof.load.fleet.joining.address import MasterAddress
-    from swarmproof.running.launcher.scenarios import find_locustfiles
-    from swarmproof.running.launcher.worker_host import WorkerHost
-
     if processes == -1:
         processes = usable_cores()
     if processes < 1:

@@ -51,6 +51,7 @@ from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.damage import open_salvaged
 from swarmproof.records.storage.latency_loader import LatencyLoader
+lazy from swarmproof.judge.checks.consistency import beside_keys
 
 logger = logging.getLogger(__name__)
 
@@ -192,8 +193,6 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     for name in case.workloads:
         found = of_keys
         if name != KEYS:
-            from swarmproof.judge.checks.consistency import beside_keys  # a plain load test has no workload
-
             found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
             found = [gaps.with_history_damage(check, case.damage) for check in found]
         found = [gaps.with_tolerated_workers(check, case) for check in found]

@@ -38,6 +38,7 @@ from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
+lazy from swarmproof.report.markdown import run_markdown
 
 
 @dataclass(frozen=True)
@@ -135,8 +136,6 @@ def _write_reports(contents: Contents, markdown: Path | None) -> list[str]:
     with _noting_errors(failed, f"{REPORT_HTML} into {run.path}"):
         write_html(run, contents)
     if markdown is not None:
-        from swarmproof.report.markdown import run_markdown  # with all of `compare`
-
         with _noting_errors(failed, str(markdown), "; choose another with --markdown"):
             write_atomically(markdown, run_markdown(contents))
     return failed

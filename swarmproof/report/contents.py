@@ -56,6 +56,10 @@ from swarmproof.report.numbers import count, times_of
 from swarmproof.report.result import Result, result_of
 from swarmproof.report.stored_verdict import Counterexample, StoredVerdict
 from swarmproof.report.topics.failures import Failure, failures_of
+lazy from swarmproof.judge.case import Case
+lazy from swarmproof.judge.judging import verdict_of
+lazy from swarmproof.judge.outages.costs import summary_of
+lazy from swarmproof.judge.rechecking.amended import recheck
 
 if TYPE_CHECKING:
     from swarmproof.judge.rechecking.amended import Recheck
@@ -312,8 +316,6 @@ def read_contents(
 
 
 def _with_later_marks(contents: Contents, loader: LatencyLoader) -> Recheck | None:
-    from swarmproof.judge.rechecking.amended import recheck  # see `_renew_verdict`
-
     try:
         amended = recheck(contents.run, loader)
     except HistoryError as error:
@@ -323,8 +325,6 @@ def _with_later_marks(contents: Contents, loader: LatencyLoader) -> Recheck | No
 
 
 def _amend(contents: Contents, amended: Recheck) -> None:
-    from swarmproof.judge.outages.costs import summary_of
-
     contents.use_verdict(amended.verdict)
     contents.notes.insert(0, _describe(contents.stored.amendments))
     changes = amended.changes
@@ -361,9 +361,6 @@ def _renew_verdict(contents: Contents, run: SalvagedRun, info: RunInfo, loader: 
     known = contents.stored.check("records").facts.damaged_files
     if contents.damage.items() <= known.items() and not needs_cross_check(run, info):
         return
-    from swarmproof.judge.case import Case  # the pages of a Locust process read runs too, and rarely get here
-    from swarmproof.judge.judging import verdict_of
-
     try:
         case = Case.of_run(run, loader=loader)
         contents.damage |= case.damage

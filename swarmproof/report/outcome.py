@@ -39,6 +39,7 @@ from swarmproof.report.text.lines import (
 )
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.load_account import account_lines
+lazy from swarmproof.report import write_html, write_junit
 
 EXPORT_NAME = "history.jsonl"
 
@@ -54,8 +55,6 @@ def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) ->
 
 def write_reports(run: RunDirectory, contents: Contents | None = None) -> None:
     """Write report.html and junit.xml from the files in the run directory. Errors: OSError."""
-    from swarmproof.report import write_html, write_junit
-
     contents = contents or read_contents(run)
     write_junit(run, contents)
     write_html(run, contents)

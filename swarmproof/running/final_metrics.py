@@ -12,6 +12,8 @@ from socketserver import TCPServer, ThreadingMixIn
 from typing import TYPE_CHECKING, Any, Final
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
+lazy from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+
 from swarmproof.records.marks import as_of_now
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.run_info import read_run_info
@@ -21,6 +23,7 @@ from swarmproof.report.json_values import mapping
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.text.printer import Printer
 from swarmproof.running.private_network import PrivateNetwork
+lazy from swarmproof.report.metric_families import PENDING, RESULTS, outcome_families, published, result_name
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
@@ -66,8 +69,6 @@ class FinalMetrics:
         self._open.close()
 
     def _application(self, request: dict[str, Any], start_response: Callable[..., object]) -> Iterator[bytes]:
-        from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest  # slow to import
-
         assert self._handover is not None
         scrapers, exit_code = self._handover.scrapers, self._exit_code
         # Locust's guard against other sites has admitted these names.
@@ -90,8 +91,6 @@ class _Outcome:
         self._run, self._exit_code = RunDirectory(path), exit_code
 
     def collect(self) -> Iterator[Metric]:
-        from swarmproof.report.metric_families import PENDING, RESULTS, outcome_families, published, result_name
-
         run, stored = self._run, {}
         with suppress(RunDirectoryError, OSError):
             stored = mapping(run.read_json(VERDICT_JSON))

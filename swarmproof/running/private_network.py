@@ -5,7 +5,7 @@ import re
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from swarmproof.running.plan.networks import NetworkChoice
 from swarmproof.running.plan.outside import local_ports
@@ -14,9 +14,7 @@ from swarmproof.targets.base import Context, Target
 from swarmproof.targets.network.namespaces.entering import enter
 from swarmproof.targets.network.namespaces.forwarding import LOOPBACK, TCP, UDP, Forwarder, new_listeners, udp_listeners
 from swarmproof.targets.runtime.errors import TargetError
-
-if TYPE_CHECKING:
-    from swarmproof.targets.network.namespaces.hub import Hub
+lazy from swarmproof.targets.network.namespaces.hub import Hub
 
 ADDRESS_NOTE: Final = (
     f"nodes have network namespaces: 198.18.0.x works only inside the run; use their forwarded ports on {LOOPBACK}"
@@ -62,8 +60,6 @@ class PrivateNetwork:
             raise TargetError(f"cannot set up the network namespaces: {error.strerror or error}") from error
 
     def create_hub(self, context: Context) -> Hub:
-        from swarmproof.targets.network.namespaces.hub import Hub  # most runs never need it
-
         self._hub = Hub(context.guard, context.nodes_dir, context.on_death)
         return self._hub
 

@@ -69,6 +69,8 @@ from swarmproof.running.watch.traffic_watch import watch_if_needed
 from swarmproof.targets.disks import lost_disks
 from swarmproof.targets.runtime.ending import Interrupted
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, is_out_of_memory
+lazy from swarmproof.report.conclusion import conclude
+lazy from swarmproof.running.prometheus.phases import store_answers
 
 LOOK_AGAIN_S = 0.1
 # Locust imports, its workers connect and the first second passes before there is a line of progress.
@@ -213,8 +215,6 @@ class Session:
     def ask_prometheus(self) -> None:
         """Store the answers to the plan's queries. Call it before the targets stop, since one may be the server."""
         if table := self._plan.prometheus:
-            from swarmproof.running.prometheus.phases import store_answers  # most runs never need it
-
             with self._writing(PROMETHEUS_JSON):
                 store_answers(table, self._request.beside, self._run, self._printer)
 
@@ -315,8 +315,6 @@ class Session:
 
     def conclude(self) -> int:
         """Check the test, write its reports, print the result and return the exit code."""
-        from swarmproof.report.conclusion import conclude  # see `preload_conclusion`
-
         with publishing(self._run):
             conclusion = conclude(
                 self._run,

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS
 from swarmproof.core.redaction.shared_logins import collect_logins
@@ -46,9 +46,7 @@ from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, State
 from swarmproof.targets.tables import TargetTable
-
-if TYPE_CHECKING:
-    from swarmproof.report.pages.hop_map import LiveHopMap
+lazy from swarmproof.report.pages.hop_map import LiveHopMap
 
 
 def _membership(target: Target) -> dict[str, Any]:
@@ -318,8 +316,6 @@ class Supervisor(AbstractContextManager["Supervisor"]):
 
     @cached_property
     def _hop_map(self) -> LiveHopMap:
-        from swarmproof.report.pages.hop_map import LiveHopMap  # the pages would delay the start of every run
-
         return LiveHopMap()
 
     def rows(self) -> list[dict[str, Any]]:

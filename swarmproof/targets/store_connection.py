@@ -8,6 +8,7 @@ from swarmproof.protocols.kv import NOT_LEADER, UNKNOWN, KvReply, KvRequest
 from swarmproof.targets.kv_client import PIPELINE_DEPTH, KvUnavailable, NodeConnection, NodeStatus
 from swarmproof.targets.stores.answering import answer, words_of
 from swarmproof.targets.stores.store import Node, Store
+lazy from swarmproof.targets.stores.asyncio_store import LoneAsyncioStore, is_asyncio
 
 
 class StoreConnection(NodeConnection):
@@ -67,11 +68,6 @@ class StoreConnection(NodeConnection):
     def _connected(self, timeout_s: float) -> Store:
         if self._store is None:
             store = self.store_class()
-            from swarmproof.targets.stores.asyncio_store import (  # asyncio is slow to import
-                LoneAsyncioStore,
-                is_asyncio,
-            )
-
             if is_asyncio(self.store_class):
                 store = LoneAsyncioStore(store)
             with self._closing_on_error():

@@ -6,6 +6,13 @@ from typing import Annotated
 
 import typer
 
+lazy from swarmproof.commands.zoo import table
+lazy from swarmproof.commands.zoo.catalogue import HEALTHY
+lazy from swarmproof.commands.zoo.healthy import run_healthy
+lazy from swarmproof.commands.zoo.run import chosen, run_zoo
+lazy from swarmproof.commands.zoo.table import listing
+lazy from swarmproof.report.text.printer import Printer
+
 app = typer.Typer(
     name="zoo",
     help="Test the checkers against seeded bugs, with control runs to detect false alarms.",
@@ -26,9 +33,6 @@ def list_exhibits(context: typer.Context) -> None:
     Example: `swarmproof zoo`
     """
     if context.invoked_subcommand is None:
-        from swarmproof.commands.zoo.table import listing
-        from swarmproof.report.text.printer import Printer
-
         Printer().table(listing())
 
 
@@ -51,10 +55,6 @@ def run(
 
     Example: `swarmproof zoo run split-brain applied-twice --seeds 5`
     """
-    from swarmproof.commands.zoo import table
-    from swarmproof.commands.zoo.run import chosen, run_zoo
-    from swarmproof.report.text.printer import Printer
-
     printer = Printer()
     exhibits = chosen(names or [])
     out.mkdir(parents=True, exist_ok=True)
@@ -82,11 +82,6 @@ def healthy(
 
     Example: `swarmproof zoo healthy --runs 70 --etcd-runs 30`
     """
-    from swarmproof.commands.zoo import table
-    from swarmproof.commands.zoo.catalogue import HEALTHY
-    from swarmproof.commands.zoo.healthy import run_healthy
-    from swarmproof.report.text.printer import Printer
-
     printer = Printer()
     out.mkdir(parents=True, exist_ok=True)
     tallies = []
@@ -111,7 +106,5 @@ def plan(
 
     Example: `swarmproof zoo plan split-brain > split-brain.toml`
     """
-    from swarmproof.commands.zoo.run import chosen
-
     (exhibit,) = chosen([name])
     typer.echo(exhibit.twin_plan_of.plan(seed) if twin else exhibit.scenario.plan(seed, exhibit.bug), nl=False)

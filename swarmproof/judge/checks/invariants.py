@@ -26,6 +26,7 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import InvariantOutcome, LoadEffects
 from swarmproof.records.service.routes import shown_page
 from swarmproof.records.tracking.call_outcomes import READING
+lazy from swarmproof.judge.checks.consistency import beside_keys
 
 #: So few requests of one name can all fail by chance, as during a fault.
 _FEW: Final = 3
@@ -42,8 +43,6 @@ def assess(case: Case) -> list[Assessment]:
 def _stalled_ledgers(case: Case) -> list[str]:
     if LEDGER not in case.workloads:
         return []
-    from swarmproof.judge.checks.consistency import beside_keys  # a plain load test has no workload
-
     accounting = Accounting(case)
     observed = (one for check in beside_keys.assess(case, LEDGER) for one in check.observations)
     return [one.subject for one in observed if one.kind == STALLED_LEDGER and not accounting.explanation(one)]

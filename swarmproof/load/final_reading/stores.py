@@ -26,6 +26,7 @@ from swarmproof.records.run.read_protocol import STORES, failed, read_task, task
 from swarmproof.records.run.run_info import FinalRead, RunInfo, update_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import publishing
+lazy from swarmproof.targets.stores.housekeeping import redact_password
 
 PROCESS: Final = "final-reads"
 
@@ -142,8 +143,6 @@ def _read_store(environment: Environment, run: RunDirectory, store: Written, log
     try:
         found: dict[str, Any] = able[0].read_written(environment, store, run, log)
     except Exception as error:  # in the user's code: the other stores are still read
-        from swarmproof.targets.stores.housekeeping import redact_password  # a load without stores never needs it
-
         password = own_option(environment.parsed_options, "store_password")
         sys.stderr.write(redact_password(traceback.format_exc(), password))
         return failed(store, redact_password(f"{type(error).__name__}: {error}", password))

@@ -12,6 +12,7 @@ from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import CrossCheck, LoadInfo
+lazy from swarmproof.report.topics.generator import cross_check
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -113,8 +114,6 @@ class LittlesLaw:
             think_ms=round(think_ms, 6),
             seconds=round(seconds, 3),
         )
-        from swarmproof.report.topics.generator import cross_check  # only a load that has ended needs the report
-
         return LoadInfo(little=little | CrossCheck(text=cross_check(little.to_json()))).to_json()
 
 

@@ -1,15 +1,13 @@
 """`--breaker` and the circuit breakers of this process, one for each address."""
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from locust import events
 from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.own_options import own_option
-
-if TYPE_CHECKING:
-    from swarmproof.load.recording.breaker import RecordedBreaker
+lazy from swarmproof.load.recording.breaker import RecordedBreaker
 
 RESET_S: Final = 60.0
 
@@ -36,8 +34,6 @@ def breaker_of(environment: Environment, address: str) -> RecordedBreaker | None
         return None
     key = (id(environment), address)
     if key not in _breakers:
-        from swarmproof.load.recording.breaker import RecordedBreaker  # its library loads much, and few ask for it
-
         reset_s = own_option(parsed, "breaker_reset", RESET_S)
         _breakers[key] = RecordedBreaker(address, float(reset_s))
     return _breakers[key]

@@ -6,6 +6,7 @@ from typing import Any
 from swarmproof.load.own_options import own_option
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
+lazy from swarmproof.judge.observations.tolerances import parse_tolerance
 
 
 def add_options(parser: Any) -> None:
@@ -21,8 +22,6 @@ def add_options(parser: Any) -> None:
 
 
 def _checked(text: str) -> str:
-    from swarmproof.judge.observations.tolerances import parse_tolerance  # with the table of all findings
-
     try:
         return str(parse_tolerance(text))
     except ValueError as error:

@@ -6,6 +6,8 @@ plotly.js (4.8 MB) is embedded from the installed package, so the interactive ch
 from pathlib import Path
 from typing import Any
 
+lazy from plotly.offline import get_plotlyjs
+
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.histories.resource_notes import RACE_KINDS, UNTRIED_RACE
 from swarmproof.records.measurements.latency import SERVICE
@@ -166,8 +168,6 @@ def _is_in_races(observation: StoredObservation) -> bool:
 
 
 def _plotlyjs() -> str:
-    from plotly.offline import get_plotlyjs  # only pages with charts need it
-
     return str(get_plotlyjs())
 
 

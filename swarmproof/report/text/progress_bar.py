@@ -3,14 +3,13 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+lazy from rich.progress import Progress
 
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.steps import observing
 from swarmproof.report.text.printer import Printer
-
-if TYPE_CHECKING:
-    from rich.progress import Progress
 
 #: Fewer latencies than this are reported within seconds.
 LONG_BYTES: Final = 10_000_000
@@ -54,8 +53,6 @@ class _Bar:
             self.close()
             self._step = step
             if self._console.is_interactive:
-                from rich.progress import Progress  # a short run never gets here
-
                 self._progress = Progress(
                     console=self._console,
                     transient=True,

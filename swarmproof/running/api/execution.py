@@ -22,6 +22,7 @@ from swarmproof.running.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.run import RunRequest, supervise
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
+lazy from swarmproof.running.api.from_records import result
 
 if TYPE_CHECKING:
     from swarmproof.running.api.result import RunResult
@@ -45,8 +46,6 @@ def run_in_process(
     `launch` and `session` are fields of Launch and RunRequest. `opened` is `open_plan(plan)`, if the caller has it.
     """
     exit_code, contents = supervise(request_for(plan, options, launch, opened=opened, **session))
-    from swarmproof.running.api.from_records import result  # the command line needs only the exit code
-
     return None if contents is None else result(exit_code, contents)
 
 

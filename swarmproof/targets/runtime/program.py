@@ -4,6 +4,8 @@ import sys
 import traceback
 from collections.abc import Callable
 
+lazy from rich.console import Console
+
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INTERRUPTED, EXIT_TERMINATED
 from swarmproof.core.fleet_key import FleetKeyError, take_key
 from swarmproof.core.portable.text import escape_unencodable
@@ -12,18 +14,17 @@ from swarmproof.core.redaction.streams import redact_writes
 from swarmproof.targets.runtime.ending import Terminated, install_signal_handlers
 from swarmproof.targets.runtime.lost_output import flush_or_drop, ignore_write_errors
 from swarmproof.targets.runtime.memory import OUT_OF_MEMORY, check_memory, is_out_of_memory
+lazy from swarmproof.core.registry import PluginError, plugin_failure
+lazy from swarmproof.records.histories.operations import HistoryError
+lazy from swarmproof.records.run_directory import RunDirectoryError
+lazy from swarmproof.targets.runtime.control import ControlError
+lazy from swarmproof.targets.runtime.errors import TargetError
 
 Errors = tuple[type[Exception], ...]
 
 
 def common_errors() -> Errors:
     """The exceptions of this layer and below whose text is a message for the user."""
-    from swarmproof.core.registry import PluginError
-    from swarmproof.records.histories.operations import HistoryError
-    from swarmproof.records.run_directory import RunDirectoryError
-    from swarmproof.targets.runtime.control import ControlError
-    from swarmproof.targets.runtime.errors import TargetError
-
     return ControlError, FleetKeyError, HistoryError, PluginError, RunDirectoryError, TargetError
 
 
@@ -64,8 +65,6 @@ def _run_and_flush(program: Callable[[], None]) -> None:
 
 
 def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors]) -> None:
-    from rich.console import Console
-
     try:
         _run_and_flush(program)
     except KeyboardInterrupt:
@@ -77,8 +76,6 @@ def _run_command(program: Callable[[], None], user_errors: Callable[[], Errors])
             sys.exit(EXIT_HARNESS)  # the reader of our output went away; typer says 1, which means invalid here
         raise
     except Exception as error:
-        from swarmproof.core.registry import plugin_failure
-
         # The common errors first: the imports of `user_errors` may fail for the same reason.
         if any(isinstance(error, kinds()) for kinds in (common_errors, user_errors)):
             message = str(error)

@@ -32,6 +32,7 @@ from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
+lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -73,11 +74,8 @@ def why_waits_may_miss(case: Measured, samples: Samples) -> Message | None:
     Waits for rows count too, if they spared the server a part of the limit's stage.
     """
     limit, selection = samples.limit, samples.selection
-    if limit.stage and case.latency:
-        from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows  # most loads do not need it
-
-        if why := why_stage_lacked_rows(case.latency, case.info, limit.stage):
-            return why
+    if limit.stage and case.latency and (why := why_stage_lacked_rows(case.latency, case.info, limit.stage)):
+        return why
     if unended := why_undecided(
         case, replace(limit, operation=str(selection.selector) or None) if selection else limit
     ):

@@ -15,6 +15,8 @@ from swarmproof.records.run.observations import split_tolerance, tolerate_option
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.interruptions import InterruptionKind
 from swarmproof.records.service.routes import route_of
+lazy from swarmproof.judge.outages.subjects import Requests
+lazy from swarmproof.judge.outages.users.lost_pushes import lost_pushes
 
 #: With the name of a push, it declares that this push may cease for good. `outages` does not: a limit bounds those.
 _TOLERANCE: Final = "unrecovered"
@@ -80,10 +82,6 @@ def _open_waits(samples: Samples, name: str, info: RunInfo) -> Iterator[_Wait]:
             if row.is_waiting and route_of(row.name) == route:
                 yield _Wait(row.users, row.end_s - row.first_s + row.usual_s, row.end_s)
     elif evidence.role_of(name) is Role.PUSH:
-        # With delivery times, an ordinary pause shows only that nothing was sent. Locust does not need these modules.
-        from swarmproof.judge.outages.subjects import Requests
-        from swarmproof.judge.outages.users.lost_pushes import lost_pushes
-
         for lost in lost_pushes(Requests(samples.store, info)):
             if route_of(lost.name) == route:
                 yield _Wait(lost.users, lost.until_s - lost.since_s, lost.until_s)

@@ -52,6 +52,11 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.span import Span
 from swarmproof.records.tracking.task_failures import TaskFailure
+lazy from swarmproof.judge.checks.load.schedules import why_throttled
+lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
+lazy from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery
+lazy from swarmproof.judge.outages.reconnects import is_overloaded
+lazy from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover
 
 if TYPE_CHECKING:  # a load that has thresholds needs no histories
     from swarmproof.judge.case import Case
@@ -61,9 +66,6 @@ _OWN = "the locustfile's own"
 
 
 def assess(case: Case) -> Assessment:
-    from swarmproof.judge.checks.load.schedules import why_throttled  # Locust does not need these
-    from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
-
     table, load, store = case.info.all_thresholds, case.info.load, case.latency or LatencyStore()
     results: list[tuple[str, Result]] = []  # no table: different names can read the same after redaction
     skipped, weak, notes, of_recovery = [], [], [], []
@@ -147,8 +149,6 @@ def _empty_in(case: Case, limit: Limit, of_run: Sequence[EmptyArrivals]) -> list
 
 
 def _with_missing_failover(case: Case, finding: Finding) -> Finding:
-    from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover  # Locust does not need it
-
     return finding.with_diagnosis(USE_ALL_NODES) if faults_without_failover(case) else finding
 
 
@@ -242,8 +242,6 @@ def _result_by_subject(case: Case, limit: Limit) -> Result:
     if limit.is_without_faults:
         return result_without_faults(case, limit, partial(_result_of, case))
     if limit.statistic.is_of_outages:
-        from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery  # a load does not need it
-
         return evaluate_recovery(case, limit, _names_of(case, filter(_can_be_missed, _on_requests(case))))
     whole = case.latency or LatencyStore()
     result_of = partial(_result_of_samples, case, cache(lambda: PlannedWork(case.info.load, whole)))
@@ -362,8 +360,6 @@ def _step_for_slow_requests(store: LatencyStore, load: LoadInfo, limit: Limit, r
 
 
 def _step_for_failures(case: Case, samples: Samples, share: float) -> str:
-    from swarmproof.judge.outages.reconnects import is_overloaded  # Locust does not need it
-
     if case.latency and names.is_only_of_listeners(case.latency, samples.request):
         return f"look up {samples.request}, which failed in test_start or test_stop, in {SERVER_LOG}"
     if is_overloaded(samples.store, [samples.request] if samples.request else samples.store.operations()):

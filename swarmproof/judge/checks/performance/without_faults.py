@@ -10,6 +10,7 @@ from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selector_syntax import Selector
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN
 from swarmproof.records.measurements.load_account import ClassAccount
+lazy from swarmproof.judge.observations.accounting import Accounting
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -34,8 +35,6 @@ def limits_by_class(case: Case, limit: Limit) -> dict[str, Limit]:
 
 def _tolerated_failures(case: Case) -> set[str | None]:
     """Return the request names whose failures the user tolerates. None stands for all."""
-    from swarmproof.judge.observations.accounting import Accounting  # a load does not need it
-
     return {one.subject for one in Accounting(case).tolerances if one.name in _OF_FAILURES}
 
 

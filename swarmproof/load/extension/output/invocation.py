@@ -17,6 +17,8 @@ from swarmproof.load.startup.used_files import SCENARIOS_PACKAGE
 from swarmproof.records.run.invocation import FormOption, Invocation, Way
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory
+lazy from swarmproof.load.web.form_fields import form_actions
+lazy from swarmproof.load.web.form_values import changed_fields
 
 if TYPE_CHECKING:
     from locust.env import Environment
@@ -59,10 +61,6 @@ def _classes(environment: Environment) -> dict[str, bool]:
 
 
 def _of_start_form(web_ui: WebUI) -> Invocation:
-    # Only a process with a web UI needs these modules.
-    from swarmproof.load.web.form_fields import form_actions
-    from swarmproof.load.web.form_values import changed_fields
-
     changed, actions, shown = changed_fields(web_ui), form_actions(), web_ui.template_args["extra_options"]
     return Invocation(
         is_web=True,

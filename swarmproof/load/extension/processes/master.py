@@ -33,7 +33,7 @@ from swarmproof.load.fleet.distributed.master_watch import this_process
 from swarmproof.load.fleet.distributed.record_transfer import HELLO, USERS_START
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
-from swarmproof.load.locust_adapter.final_csv import complete_csv_files
+from swarmproof.load.locust_adapter.final_csv import close_csv_files_safely
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_sigterm_in_shape
 from swarmproof.load.locust_adapter.runners import master_of
@@ -50,9 +50,11 @@ from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
+lazy from swarmproof.load.control.abort_thresholds import Watch
+lazy from swarmproof.load.monitoring.metrics import serve
+lazy from swarmproof.report.pages.locust_sections import locust_sections
 
 if TYPE_CHECKING:
-    from swarmproof.load.control.abort_thresholds import Watch
     from swarmproof.load.monitoring.metrics import MetricsServer
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -89,13 +91,11 @@ class Commander(RunExtension):
             make_room_for(getattr(environment.parsed_options, "expect_workers", 0))
         self._metrics: MetricsServer | None = None
         if are_metrics_wanted(environment):
-            from swarmproof.load.monitoring.metrics import serve
-
             self._metrics = serve(self)
 
     def listen(self) -> None:
         super().listen()
-        complete_csv_files()
+        close_csv_files_safely()
         self.timer.install()
         if SETUPS.declared:
             self.setups = SetupPhase(self.environment, self.timer, self._discard_previous_test)
@@ -195,10 +195,6 @@ class Commander(RunExtension):
 
     def html_sections(self, theme: str) -> str:
         """Return our sections of Locust's HTML report."""
-        from swarmproof.report.pages.locust_sections import (
-            locust_sections,  # slow to import
-        )
-
         with self._conclusion.publishing_progress(self.run):
             return locust_sections(self.store.measured(), self.run, theme)
 
@@ -432,6 +428,4 @@ def _watch_for_aborts(run: RunDirectory) -> Watch | None:
     facts = read_run_info(run).to_json()
     if not any(limit.aborts for limit in thresholds.valid_limits(facts)):
         return None
-    from swarmproof.load.control.abort_thresholds import Watch
-
     return Watch(facts)

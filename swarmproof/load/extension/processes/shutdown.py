@@ -20,6 +20,7 @@ from swarmproof.load.observing.pending_checks import PendingChecks
 from swarmproof.load.observing.script_exit import script_exit
 from swarmproof.targets.runtime.ending import handling
 from swarmproof.targets.stores.address import without_passwords
+lazy from swarmproof.load.extension.conclusion.summary import print_summary
 
 logger = logging.getLogger("swarmproof.fleet")
 
@@ -106,6 +107,4 @@ class Shutdown:
         if self._conclusion.verdicts.is_due:
             self._conclusion.verdicts.print_report()
         elif records.run and prints_summary:
-            from swarmproof.load.extension.conclusion.summary import print_summary  # with most of the report
-
             print_summary(records.run, records.recorded().measured(), stream_of(self._environment.parsed_options))

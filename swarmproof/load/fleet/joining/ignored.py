@@ -9,6 +9,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+lazy from pathspec import GitIgnoreSpec
+
 from swarmproof.core.portable.text import with_slashes
 
 _GIT_WITHIN_S: Final = 30
@@ -83,8 +85,6 @@ def _by_rules(top: Path, paths: set[Path]) -> set[Path]:
 
 
 def _read_rules(folder: Path, name: str) -> list[tuple[Path, Any]]:
-    from pathspec import GitIgnoreSpec  # every Locust process imports this module, and few need it
-
     rules: list[Any] = []
     with suppress(OSError):
         for line in reversed((folder / name).read_text("utf-8-sig", "surrogateescape").splitlines()):

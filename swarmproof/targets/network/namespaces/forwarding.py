@@ -14,6 +14,7 @@ from typing import Final
 from swarmproof.targets.network.namespaces.entering import require_entered
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.ports import EPHEMERAL_RANGE
+lazy from swarmproof.targets.network.namespaces.relay import open_listener
 
 LOOPBACK: Final = "127.0.0.1"
 TCP: Final = socket.SOCK_STREAM
@@ -61,8 +62,6 @@ class Forwarder:
         self._listen(LOOPBACK, port, kind)
 
     def _listen(self, host: str | None, port: int, kind: int) -> None:
-        from swarmproof.targets.network.namespaces.relay import open_listener  # imports asyncio, which is slow
-
         require_entered()
         with open_listener(kind, port) as listener:
             if not self._order([kind, None, host, port], [listener.fileno()]):

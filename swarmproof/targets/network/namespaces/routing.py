@@ -13,6 +13,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+lazy from pyroute2 import IPRoute
+
 from swarmproof.targets.network.namespaces.detour import DEVICE, ETH_P_IP, MAC
 from swarmproof.targets.network.namespaces.entering import require_entered
 
@@ -65,8 +67,6 @@ def visiting(namespace: int | None) -> Iterator[None]:
 
 def _netlink() -> Any:
     require_entered()
-    from pyroute2 import IPRoute  # slow, and most runs do not need it
-
     return IPRoute(groups=0)
 
 

@@ -33,6 +33,7 @@ from swarmproof.workloads.ledger.readers.read_writes import (
 from swarmproof.workloads.ledger.readers.reader import Reader, Snapshot
 from swarmproof.workloads.ledger.recording.untracked import UNTRACKED
 from swarmproof.workloads.ledger.request_paths import matches, shape_of
+lazy from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
 
 if TYPE_CHECKING:
     from swarmproof.workloads.ledger.ledger import Ledger
@@ -469,9 +470,6 @@ class LedgerFinalReader(FinalReader):
         try:
             self._proof.stop()
             if journal := Rehearsal.journal:
-                # This imports much of the judge, which would delay the start of every run.
-                from swarmproof.workloads.ledger.readers.rehearsal import rehearse_reads
-
                 rehearse_reads(self._final_reads(), self._proof, self.phase, journal)
                 return
             self._poll(self._final_reads())
