@@ -318,8 +318,7 @@ class BaseConnection:
 
     def write(self, data: bytes | bytearray) -> int:
         """Hand bytes to the kernel; how many it took. Errors: OSError, BlockingIOError when it takes none."""
-        send = self.sock_send  # CPython 3.11 does not optimize a direct call of a function in a slot
-        return send(data)
+        return self.sock_send(data)
 
     def send(self, data: bytes) -> None:
         """Hand `data` to the kernel; what it does not take is kept and sent when it does."""

@@ -81,8 +81,7 @@ class Connection(BaseConnection):
         """Handle `data`, or else what one read of the socket returns."""
         try:
             if data is None:
-                recv = self._recv  # CPython 3.11 does not optimize a direct call of a function in a slot
-                data = recv(RECV_BYTES)
+                data = self._recv(RECV_BYTES)
             if data and self.tls_filter is not None:
                 plain = self.tls_filter.receive(data)
                 if not plain:

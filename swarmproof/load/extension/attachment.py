@@ -13,6 +13,8 @@ import warnings
 from typing import Any
 
 import gevent
+import gevent.resolver.thread  # gevent would import these two in the first request to a host name
+import gevent.threadpool
 from locust import events
 from locust.env import Environment
 from locust.runners import WorkerRunner
@@ -41,7 +43,6 @@ from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.joining.introduction import introduce_workers
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
 from swarmproof.load.locust_adapter.channel.surrogates import escape_surrogates_in_messages
-from swarmproof.load.locust_adapter.default_options import remember_default_options
 from swarmproof.load.locust_adapter.environment.parts import web_ui_of
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
@@ -163,7 +164,6 @@ introduce_workers(is_extended)
 hold_spawning_until_init()
 before_worker_connects(prepare_worker)
 escape_locust_csv()
-remember_default_options()
 interrupt_in_main_greenlet()
 forward_sigterm_to_forks()
 add_own_options(_add_options)

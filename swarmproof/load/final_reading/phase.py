@@ -16,7 +16,6 @@ import gevent
 
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
-from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_resets
 from swarmproof.load.observing.background_errors import background_errors
 from swarmproof.load.startup.launch import is_planned
 from swarmproof.records.histories.operations import HistoryError
@@ -127,7 +126,7 @@ class FinalReadPhase:
         self.load_has_ended, self._status.stage = True, READY
         heartbeat = gevent.spawn(self._beat)
         try:
-            with contextlib.suppress(_CutShort), raising_tls_resets():
+            with contextlib.suppress(_CutShort):
                 self._reading = gevent.getcurrent()
                 self._attempt(self._take_steps)
         finally:

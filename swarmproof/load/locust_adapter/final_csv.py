@@ -1,4 +1,4 @@
-"""Locust's --csv files hold the whole run. Locust 2.47 rewrites them every second, but not at the end."""
+"""Lets Locust close its --csv files without an error."""
 
 from typing import Any
 
@@ -7,9 +7,9 @@ from locust.stats import StatsCSVFileWriter
 from swarmproof.load.locust_adapter.patches import Function, around, unwrap
 
 
-def complete_csv_files() -> None:
+def close_csv_files_safely() -> None:
     """Call it before Locust shuts down. Idempotent."""
-    for name, wrapper in (("close_files", _rewrite_and_close), ("stats_writer", _write_until_closed)):
+    for name, wrapper in (("close_files", _close_once), ("stats_writer", _write_until_closed)):
         unwrap(StatsCSVFileWriter, name)
         around(StatsCSVFileWriter, name)(wrapper)
 
@@ -23,19 +23,6 @@ def _write_until_closed(original: Function, self: Any) -> None:
             raise
 
 
-def _rewrite_and_close(original: Function, self: Any) -> None:
-    if self.requests_csv_filehandle.closed:  # after a signal, Locust may shut down twice
-        return
-    stats = self.environment.stats
-    # Locust may have emptied its entries while it wrote --json or --json-file.
-    is_intact = sum(entry.num_requests for entry in stats.entries.values()) == stats.total.num_requests
-    for file, writer, write in (
-        (self.requests_csv_filehandle, self.requests_csv_writer, self.requests_csv),
-        (self.failures_csv_filehandle, self.failures_csv_writer, self.failures_csv),
-        (self.exceptions_csv_filehandle, self.exceptions_csv_writer, self.exceptions_csv),
-    ):
-        if is_intact:
-            file.seek(0)
-            write(writer)
-            file.truncate()
-    original(self)
+def _close_once(original: Function, self: Any) -> None:
+    if not self.requests_csv_filehandle.closed:  # after a signal, Locust may shut down twice
+        original(self)

@@ -163,7 +163,7 @@ def _unless_between(think: Callable[[Any], None]) -> Callable[[Any], None]:
             return
         gate.is_between_tasks = False  # only once: a task set that fails to choose a task must not spin
         if self.user._state == LOCUST_STATE_STOPPING:
-            return  # Locust stops it before the next step. After an exception, 2.47 would skip `on_stop` from here.
+            return  # Locust stops it before the next step.
         if gate.keeps_think_time:
             think(self)
         else:

@@ -311,8 +311,7 @@ def _paths(chain: type, start: Any) -> Iterator[list[Any]]:
     waiting, seen = deque([[start]]), {start}
     while waiting:
         path = waiting.popleft()
-        # Since Locust 2.49, `transitions` also has those with a weight of 0.
-        names = getattr(path[-1], "weighted_transitions", path[-1].transitions)
+        names = path[-1].weighted_transitions  # `transitions` also has those with a weight of 0
         for task in (getattr(chain, name) for name in names):
             if task not in seen:
                 seen.add(task)

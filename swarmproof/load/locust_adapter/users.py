@@ -68,7 +68,7 @@ def note_stopped_users() -> None:
     def noting_stop(stop: patches.Function, self: Any, force: bool = False) -> Any:
         if self._greenlet not in (None, getcurrent()):
             _mark_stopped(self._greenlet)
-        if state_of(self) == STOPPING and not force:  # older Locusts raise an error if a stop overtakes another
+        if state_of(self) == STOPPING and not force:  # Locust raises an error if a stop overtakes another
             return False
         return stop(self, force)
 

@@ -14,7 +14,6 @@ from typing import Any, Final, NamedTuple
 
 from gevent.monkey import get_original
 
-from swarmproof.core.quick_imports import without_collections
 from swarmproof.load.locust_adapter.frames import calls_tasks
 from swarmproof.load.observing.script_exceptions import is_users
 
@@ -63,11 +62,8 @@ class BlockingCalls:
 
 def _place_in_task(thread: int) -> str:
     """Return the line of the script that a thread is in, or else that of a library's task; "" outside both."""
-    # Python 3.11 may collect garbage while it creates a frame object. A finalizer then lets the other thread go on and
-    # free that frame, and reading it crashes the process.
-    with without_collections():
-        innermost = sys._current_frames().get(thread)
-        stack = list(walk_stack(innermost)) if innermost else []
+    innermost = sys._current_frames().get(thread)
+    stack = list(walk_stack(innermost)) if innermost else []
     lines = [(frame, line) for frame, line in stack if is_users(frame) and frame.f_code.co_name != "<module>"]
     if not lines and not any(calls_tasks(frame) for frame, _ in stack):
         return ""

@@ -169,7 +169,7 @@ def _record_plain_success(request_type: Any, name: Any, took_ms: Any, start_s: A
         and type(took_ms) is type(start_s) is float
         and 0.0 <= took_ms < math.inf
         and 200 <= response.status_code < 300
-        and not getattr(response, "history", True)  # older versions of geventhttpclient keep none
+        and not getattr(response, "history", True)
         and sys.exception() is None
         and recorder.latency.newest is None
     ):

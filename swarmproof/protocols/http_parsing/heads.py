@@ -28,7 +28,7 @@ Fields = tuple[tuple[str, str], ...]
 _MAX_ORDINARY_BYTES: Final = 32_768
 
 # Each line matches at most one alternative, so matching takes linear time. `(?(n)(?!))` fails if group n is already
-# set: repeated and conflicting fields are not ordinary. No group is possessive, as those are broken before 3.11.5.
+# set: repeated and conflicting fields are not ordinary.
 _ORDINARY: Final = re.compile(
     rb"""HTTP/1\.1\ ([2-5][0-9][0-9])(?:\ VALUE|)\r\n
     (?:

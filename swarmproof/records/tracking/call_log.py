@@ -16,14 +16,13 @@ from greenlet import getcurrent
 
 from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.tracking.call_outcomes import (
-    ANSWERED,
-    HTTP,
     MAX_BODY_BYTES,
     READING,
     REPEATING,
     Answer,
     CallOutcome,
     Delivery,
+    Kind,
 )
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 
@@ -145,7 +144,7 @@ class CallLog:
         try:
             path, query = split_url(url)
             call = CallOutcome(
-                HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING
+                Kind.HTTP, method, path, name, monotonic_ns(), query, body[:MAX_BODY_BYTES], method in READING
             )
             if self._redirected:
                 self._link_to_redirect(call)
@@ -198,7 +197,7 @@ class CallLog:
         """Note the head of a response. It may follow an error in sending, if the server has answered early."""
         try:
             call.code, call.location, call.answer = status, location, _ANSWERS.get(status // 100) or Answer.ERROR
-            call.delivery = ANSWERED
+            call.delivery = Delivery.ANSWERED
             if status in REPEATING and call not in self._redirected:
                 self._redirected = (*self._redirected[-_HOPS_SEARCHED:], call)
             if not call.ended_ns:

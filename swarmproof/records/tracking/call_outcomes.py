@@ -76,12 +76,7 @@ class Decision(Enum):
     FAILED = auto()
 
 
-# For code that runs for each request: Python 3.11 finds a member in its Enum five times slower than a global name.
-HTTP: Final = Kind.HTTP
-ANSWERED: Final = Delivery.ANSWERED
-REPLY: Final = Answer.REPLY
 _FAILING: Final = (Decision.REJECTED, Decision.FAILED)
-_CUT: Final = Delivery.CUT
 
 
 @dataclass(slots=True, eq=False)
@@ -130,7 +125,7 @@ class CallOutcome:
     @property
     def writes(self) -> bool:
         """Whether it may change something."""
-        return not self.only_reads and (self.kind is not HTTP or http_writes(self.request_type, self.request))
+        return not self.only_reads and (self.kind is not Kind.HTTP or http_writes(self.request_type, self.request))
 
     @property
     def has_failed_check(self) -> bool:
@@ -139,7 +134,7 @@ class CallOutcome:
 
     @property
     def is_cut(self) -> bool:
-        return self.delivery is _CUT or (self.stream is not None and self.stream.failure is not None)
+        return self.delivery is Delivery.CUT or (self.stream is not None and self.stream.failure is not None)
 
     @property
     def destination(self) -> str:
@@ -157,7 +152,7 @@ class CallOutcome:
 
     def note_graphql_errors(self, content: Callable[[], object]) -> None:
         """Look at the body of its response: a GraphQL server answers 200 to a mutation that it rejects."""
-        if self.answer is REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
+        if self.answer is Answer.REPLY and graphql.is_graphql(self.request) and graphql.has_errors(content()):
             self.answer = Answer.ERROR
 
 

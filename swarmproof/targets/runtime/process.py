@@ -363,7 +363,7 @@ class ChildProcess:
             # Without reaping it: as long as the zombie is there, nobody else can have its number.
             with contextlib.suppress(ChildProcessError):
                 os.waitid(os.P_PID, tree.root.pid, os.WEXITED | os.WNOWAIT)
-        else:  # pragma: no cover - Windows, and macOS before Python 3.13
+        else:  # pragma: no cover - Windows
             tree.wait()
         with self._lock:
             if not self._leaves:

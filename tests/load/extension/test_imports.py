@@ -35,10 +35,16 @@ ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Shop).serve_forever()
 """
 # The load of a process lasts from its first report of running users to the end of the test.
 WATCH = """
-import json, os, sys
+import json, os, sys, traceback
 from locust import HttpUser, FastHttpUser, events, task
 
-seen = {}
+seen = {"in_tasks": []}
+
+def note_import(event, arguments):
+    if event == "import" and any(frame.f_code.co_name == "execute_task" for frame, _ in traceback.walk_stack(None)):
+        seen["in_tasks"].append(arguments[0])
+
+sys.addaudithook(note_import)
 
 def begin(**_):
     seen.setdefault("before", sorted(sys.modules))
@@ -87,7 +93,7 @@ def imports_of(folder, script, *arguments, requests=20, **options):
     with RealRun(folder) as run:
         run.python("-c", SERVER, str(port))
         wait_until(lambda: accepts("127.0.0.1", port), "the server", 60)
-        run.start("script.py", f"--host=http://127.0.0.1:{port}", *arguments, users=2, until_stopped=True, **options)
+        run.start("script.py", f"--host=http://localhost:{port}", *arguments, users=2, until_stopped=True, **options)
         if run.web_url:
             run.swarm(2)
         for _ in range(2):
@@ -107,6 +113,7 @@ def test_a_plain_test_needs_no_check_no_page_and_no_protocol_of_ours(tmp_path):
     )
     assert "swarmproof.load.extension.attachment" in process["before"]
     assert set(unneeded) & {*process["before"], *process["during"]} == set()
+    assert process["in_tasks"] == []
 
 
 @pytest.mark.further
@@ -124,3 +131,4 @@ def test_nothing_is_imported_during_the_load(tmp_path, options, processes):
     found = imports_of(tmp_path, VARIED, *arguments, requests=600, **options)
     late = {name for process in found for name in process["during"] if name.partition(".")[0] in LARGE}
     assert (len(found), late) == (processes, set())
+    assert [name for process in found for name in process["in_tasks"]] == []

@@ -1,6 +1,6 @@
 """What the adapter assumes of the installed Locust, observed through Locust's own behavior.
 
-Also see tests/load/test_tasks.py, tests/load/extension/test_default_options.py and tests/running/test_locust_help.py.
+Also see tests/load/test_tasks.py and tests/running/test_locust_help.py.
 """
 
 import csv
@@ -279,7 +279,7 @@ def test_csv_files_are_complete_and_escaped(environment: Environment, restore: R
     for owner in (StatsCSV, StatsCSVFileWriter):
         restore(owner, *(name for name, value in vars(owner).items() if inspect.isfunction(value)))
     locust_csv.escape_locust_csv.__wrapped__()
-    final_csv.complete_csv_files()
+    final_csv.close_csv_files_safely()
     writer = StatsCSVFileWriter(environment, [0.5], str(tmp_path / "run"), full_history=True)
     request(environment, "=1+1", ValueError())
     periodic = gevent.spawn(writer.stats_writer)

@@ -16,8 +16,7 @@ from tests.support.processes import ROOT, ServerProcess
 from tests.support.real_runs import RealRun, count_in
 
 SCRIPT = """
-import os, locust
-locust.__version__ = os.environ.get("CLAIMED_VERSION", locust.__version__)
+import locust
 import swarmproof.fleet.extension
 
 class Visitor(swarmproof.EnvelopeUser):
@@ -65,8 +64,8 @@ def test_the_switch_also_prevents_the_self_test(notes, monkeypatch, value, is_on
 def test_the_tested_versions_are_those_that_can_be_installed(notes):
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     for library in TESTED.keys() - {PYTHON}:
-        (major, minor), (last_major, last_minor) = TESTED[library]
-        pattern = rf"{library}>={major}\.{minor}(\.\d+)?,<{last_major}\.{last_minor + 1}"
+        major, minor = TESTED[library]
+        pattern = rf"{library}>={major}\.{minor}(\.\d+)?,<{major}\.{minor + 1}"
         assert any(re.fullmatch(pattern, requirement) for requirement in project["dependencies"]), library
     assert Optimization("shortcut", tuple(TESTED), lambda: True).find_obstacle() is None
 
@@ -88,9 +87,8 @@ def test_each_wrong_place_of_the_openssl_pointer_is_rejected_without_a_crash(mon
         ("plan.toml", {}, set()),
         ("plan.toml", {SWITCH: "1"}, {SWITCH}),
         ("script.py", {SWITCH: "1"}, {SWITCH}),
-        ("plan.toml", {"CLAIMED_VERSION": "2.999.0"}, {"cached default options"}),
     ],
-    ids=["on", "off-in-plan", "off-in-master", "untested"],
+    ids=["on", "off-in-plan", "off-in-master"],
 )
 @pytest.mark.usefixtures("without_details")
 def test_a_run_is_valid_without_them_and_says_so(tmp_path, monkeypatch, source, variables, noted):

@@ -96,7 +96,7 @@ SOMETIMES = {
 }
 #: These only save time, and the switch leaves them out.
 OPTIMIZATIONS = {
-    "locust.argument_parser": "default_args_dict ui_extra_args_dict",
+    "locust.argument_parser": "ui_extra_args_dict",
     "locust.html": "JinjaEnvironment",
     "requests.sessions.Session": "request",
 }
@@ -145,7 +145,6 @@ ASSIGNED = {
     "greenlet": "switch switch_out",
     "pool": "urlopen",
     "raw": "readinto",
-    "time": "monotonic monotonic_ns time time_ns",  # on Windows
 }
 #: Assignments that only look like patches: they set data, or the object is ours.
 NAMESAKES = {

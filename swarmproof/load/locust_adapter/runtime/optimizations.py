@@ -15,15 +15,15 @@ from typing import Final, NamedTuple
 #: Any value but "" and "0" turns all optimizations off. It is no option, since some act before those are parsed.
 SWITCH: Final = "SWARMPROOF_NO_OPTIMIZATIONS"
 PYTHON: Final = "Python"
-#: The first and last minor release with which tests/load/locust_adapter has passed. pyproject.toml has the same bounds
-#: for the libraries, but a later `pip install` can override those.
+#: The minor release with which tests/load/locust_adapter has passed. pyproject.toml has the same bounds for the
+#: libraries, but a later `pip install` can override those.
 TESTED: Final = {
-    PYTHON: ((3, 11), (3, 15)),
-    "gevent": ((25, 9), (26, 9)),
-    "geventhttpclient": ((2, 6), (2, 7)),
-    "locust": ((2, 47), (2, 49)),
-    "requests": ((2, 33), (2, 34)),
-    "urllib3": ((2, 6), (2, 8)),
+    PYTHON: (3, 15),
+    "gevent": (26, 9),
+    "geventhttpclient": (2, 7),
+    "locust": (2, 49),
+    "requests": (2, 34),
+    "urllib3": (2, 8),
 }
 
 
@@ -97,7 +97,7 @@ class Optimization:
         if are_switched_off():
             return _SWITCHED_OFF
         for library in self._libraries:
-            if obstacle := _untested(library, _version_of(library), *TESTED[library]):
+            if obstacle := _untested(library, _version_of(library), TESTED[library]):
                 return obstacle
         return self._failure if with_self_test else None
 
@@ -112,10 +112,10 @@ class Optimization:
 
 
 @functools.cache  # each new connection asks
-def _untested(library: str, version: str, first: tuple[int, int], last: tuple[int, int]) -> Obstacle | None:
-    if first <= tuple(map(int, re.findall(r"\d+", version)[:2])) <= last:
+def _untested(library: str, version: str, tested: tuple[int, int]) -> Obstacle | None:
+    if tuple(map(int, re.findall(r"\d+", version)[:2])) == tested:
         return None
-    return Obstacle(library, "{} is outside the tested versions, {}.{} to {}.{}".format(version, *first, *last))
+    return Obstacle(library, "{} is not the tested version, {}.{}".format(version, *tested))
 
 
 def _version_of(library: str) -> str:

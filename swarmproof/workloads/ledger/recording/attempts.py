@@ -14,7 +14,6 @@ from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.tracking.call_outcomes import (
     GRPC,
     REPEATING,
-    REPLY,
     Answer,
     CallOutcome,
     Decision,
@@ -80,7 +79,7 @@ class BlockAttempt:
         call = self.call
         if call.decision is not None and call.has_failed_check:
             return True
-        if call.answer is REPLY:  # a streaming server sends its status before the work, but 201 means done
+        if call.answer is Answer.REPLY:  # a streaming server sends its status before the work, but 201 means done
             return call.code != 201 and call.is_cut
         return call.kind is Kind.MESSAGE or self.is_2xx
 
@@ -157,7 +156,9 @@ class Statuses(NamedTuple):
             return True
         if attempt.failed or (self.refused and attempt.status in self.refused):
             return False
-        if attempt.call.answer is REPLY and is_acknowledgement(attempt.call.code, trusts_202=self.is_asynchronous):
+        if attempt.call.answer is Answer.REPLY and is_acknowledgement(
+            attempt.call.code, trusts_202=self.is_asynchronous
+        ):
             return True
         return attempt.status in self.acknowledged
 

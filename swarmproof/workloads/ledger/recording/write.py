@@ -23,7 +23,7 @@ from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
-from swarmproof.records.tracking.call_outcomes import ANSWERED, GRPC, HTTP, REPLY, CallOutcome, Decision, Delivery, Kind
+from swarmproof.records.tracking.call_outcomes import GRPC, Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.records.tracking.graphql import is_graphql
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
@@ -283,9 +283,9 @@ class Write:
         attempt = block.attempts[0]
         call = attempt.call
         return (
-            call.kind is HTTP
-            and call.answer is REPLY
-            and call.delivery is ANSWERED
+            call.kind is Kind.HTTP
+            and call.answer is Answer.REPLY
+            and call.delivery is Delivery.ANSWERED
             and call.code in {200, 201, 204}
             and call.code not in self._statuses.refused
             and (call.decision is None or not call.has_failed_check)

@@ -1,4 +1,4 @@
-"""What Python 3.11 lacks on Windows."""
+"""What Python lacks on Windows."""
 
 import mmap
 import os

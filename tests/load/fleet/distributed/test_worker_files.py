@@ -49,7 +49,6 @@ UNSENT = ["cases/a.url", "flag", "listed/b", "more/a.txt"]
 TLS_CLIENT = """
 from gevent import monkey; monkey.patch_all()
 import socket, ssl, struct, sys, gevent
-from swarmproof.load.locust_adapter.connections.tls_sockets import raising_tls_resets
 
 def serve(resets):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -64,11 +63,10 @@ for resets in (False, True):
     gevent.spawn(serve, resets)
     client = ssl._create_unverified_context().wrap_socket(socket.create_connection(listener.getsockname()))
     client.sendall(b"?")
-    with raising_tls_resets():
-        try:
-            print(client.makefile("rb").read().decode())
-        except ConnectionResetError:
-            print("reset")
+    try:
+        print(client.makefile("rb").read().decode())
+    except ConnectionResetError:
+        print("reset")
 """
 
 

@@ -309,7 +309,7 @@ def spy(module, name, note):
 def main(first_seed, count):
     os.environ.pop(SWITCH, None)  # both paths are compared here in any case
     for library in (locust, requests, urllib3):  # a new release is compared before its bound is raised
-        TESTED[library.__name__] = TESTED[library.__name__][0], tuple(map(int, library.__version__.split(".")[:2]))
+        TESTED[library.__name__] = tuple(map(int, library.__version__.split(".")[:2]))
     logging.disable()
     urllib3.disable_warnings()
     for name in [name for name in os.environ if name.lower().endswith(("_proxy", "_ca_bundle"))]:

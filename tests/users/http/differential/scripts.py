@@ -111,8 +111,7 @@ WHOLE = [
 ]
 STREAMED = [
     "r.read(3), r.read(70_000), r.read()",
-    # Row "`readline()` at a last line without an end".
-    "'json' in r.headers.get('content-type', '') or (r.readline(), r.stream.readline(b'\\n'), r.content)",
+    "r.readline(), r.stream.readline(b'\\n'), r.content",
     "b''.join(r)",
     "b''.join(r.stream)",
     "b''.join(r.iter_content(700, decode_content=False))",
@@ -159,7 +158,6 @@ def path(random: Random, *, streams: bool) -> str:
         parts += [f"status-{random.choice([301, 302, 303, 307, 308])}", f"to-{random.choice(places)}"]
     elif kind < 0.55 and not streams:  # row "reading a body that has been loaded"
         parts.append(f"status-{random.choice([201, 204, 206, 302, 304, 400, 401, 404, 429, 500, 503])}")
-        bodies.remove("latin")  # row "an error page that is not UTF-8"
     choices = {"body": bodies, "cookie": list(COOKIES), "framing": ["chunked", "close"]}
     if not streams:  # row "a compressed stream"
         choices["coding"] = list(CODINGS)
@@ -174,7 +172,7 @@ def request(random: Random, slash: str) -> str:
     arguments = [f"url + {'/' + target!r}" if random.random() < 0.15 else repr(slash + target)]
     if style != "bare":
         if random.random() < 0.3:
-            empty = [] if "?" in target else ["{}", "{'kind': [None]}"]  # row "empty `params=` after a query"
+            empty = ["{}", "{'kind': [None]}"]
             arguments.append(f"params={random.choice(PARAMS + empty)}")
         if random.random() < 0.5:
             headers = random.choice(HEADERS)

@@ -23,10 +23,6 @@ class Difference(NamedTuple):
     locust: list[Any]
     ours: list[Any]
     settings: dict[str, Any] | None = None
-    #: What newer versions of Locust or geventhttpclient do, where that has changed.
-    newer_locust: list[Any] | None = None
-    #: What versions between the oldest and the newest do, where it has changed twice.
-    between: list[Any] | None = None
 
 
 ROWS = {
@@ -58,26 +54,10 @@ ROWS = {
         [0, 1],
     ),
     "an unknown argument": Difference("c.get('/', page=3); see(seen[0].target)", ["/?page=3"], ["TypeError"]),
-    "empty `params=` after a query": Difference(
-        "c.get('/?a', params={}); see(seen[0].target)", ["/?a&"], ["/?a"], newer_locust=["/?a"]
-    ),
-    "a list or `None` in a form": Difference(
-        "c.post('/', data={'a': [1, 2], 'b': None}); see(seen[0].body)",
-        [b"a=%5B1%2C+2%5D&b=None"],
-        [b"a=1&a=2"],
-        newer_locust=[b"a=1&a=2"],
-    ),
     "a file or an iterator as `data=`": Difference(
         "c.post('/', data=iter([b'a', b'b'])); see(seen[0].body, 'content-length' in seen[0].headers)",
         [b"ab", False],
         [b"ab", True],
-    ),
-    "a header that is `None` or bytes": Difference(
-        "c.get('/', headers={'a': None, 'b': b'x'}); see(*map(seen[0].headers.get, 'ab'))",
-        [["None"], ["b'x'"]],
-        [None, ["x"]],
-        newer_locust=[None, ["x"]],
-        between=["TypeError"],
     ),
     "the script's `Content-Length`": Difference(
         "c.get('/', headers={'Content-Length': '0'}); see('content-length' in seen[0].headers)", [True], [False]
@@ -90,10 +70,9 @@ ROWS = {
     ),
     "`Content-Type` in `default_headers`": Difference(
         "c.post('/', data={'a': 1}); see(seen[0].headers['content-type'] == ['text/csv'])",
-        [True],
+        [False],
         [True],
         {"default_headers": {"Content-Type": "text/csv"}},
-        newer_locust=[False],
     ),
     "a name and a password in the host": Difference(
         "c.get(other.url); see('authorization' in other.seen[0].headers)", [True], [False], {"host": "http://a:b@{}"}
@@ -101,19 +80,17 @@ ROWS = {
     "headers after a redirect": Difference(
         "c.post('/status-302/to-other', 'x', headers={'Host': 'shop.test', 'Transfer-Encoding': 'chunked'})\n"
         "see(other.seen[0].headers['host'] == ['shop.test'], 'transfer-encoding' in other.seen[0].headers)",
-        [True, True],
+        [True, False],
         [False, False],
-        newer_locust=[True, False],
     ),
     "301 or 302 after another method than POST": Difference(
-        "c.put('/status-302/to-other', 'x'); see(other.seen[0].method)", ["GET"], ["GET"], newer_locust=["PUT"]
+        "c.put('/status-302/to-other', 'x'); see(other.seen[0].method)", ["PUT"], ["GET"]
     ),
     "too many redirects": Difference(
         "see(c.get('/status-302/to-loop').status_code, len(seen), bool(events[0]['exception']))",
-        [0, 4, True],
+        [302, 4, True],
         [0, 4, True],
         {"max_redirects": 3},
-        newer_locust=[302, 4, True],
     ),
     "a `Location` in UTF-8": Difference(
         "other.locations['cafe'] = '/café?q=é'; c.get(other.url + '/status-302/to-cafe'); see(other.seen[1].target)",
@@ -128,9 +105,8 @@ ROWS = {
     ),
     "`response.url`": Difference(
         "see(c.get('/', params='a').url.removeprefix(url), events[0]['url'].removeprefix(url))",
-        ["/", "/"],
+        ["/?a", "/"],
         ["/?a", "/?a"],
-        newer_locust=["/?a", "/"],
     ),
     "`response.request`": Difference(
         "sent = c.post('/', 'x').request; see(sent.body, 'content-length' in sent.headers, hasattr(sent, 'get_host'))",
@@ -157,9 +133,6 @@ ROWS = {
     "reading a body that has been loaded": Difference(
         "see(c.get('/').read(1), c.get('/status-500', stream=True).read(1))", [b"", b""], [b"{", b"{"]
     ),
-    "`readline()` at a last line without an end": Difference(
-        "see(c.get('/', stream=True).readline()[:1])", [b""], [b"{"], newer_locust=[b"{"]
-    ),
     "`iter_content(n)` of a stream": Difference(
         "see(len(next(c.get('/body-large/framing-halves', stream=True).iter_content(90_000))) == 90_000)",
         [True],
@@ -172,23 +145,11 @@ ROWS = {
         [1],
     ),
     "a compressed stream": Difference("see(c.get('/coding-gzip', stream=True).read(1))", [b"\x1f"], [b"{"]),
-    "zstd": Difference(
-        "see(c.get('/coding-zstd').json()['name'])", ["ValueError"], ["Zoë"], newer_locust=["JSONDecodeError"]
-    ),
+    "zstd": Difference("see(c.get('/coding-zstd').json()['name'])", ["JSONDecodeError"], ["Zoë"]),
     "an unknown `Content-Encoding`": Difference(
         "see(attempt(lambda: c.get('/coding-unknown', stream=True).content[0]), c.get('/coding-unknown').status_code)",
-        ["ValueError"],
+        [ord("{"), 200],
         ["Undecodable", 0],
-        newer_locust=[ord("{"), 200],
-    ),
-    "an error page that is not UTF-8": Difference(
-        "see(c.get('/status-500/body-latin').status_code)", ["UnicodeDecodeError"], [500], newer_locust=[500]
-    ),
-    "nested `rename_request`": Difference(
-        "with c.rename_request('outer'):\n with c.rename_request('inner'): pass\n see(c.request_name)",
-        [None],
-        ["outer"],
-        newer_locust=["outer"],
     ),
     "assigning `client.cookiejar`": Difference(
         "c.get('/cookie-one'); c.cookiejar = CookieJar(); c.get('/'); see('cookie' in seen[1].headers)", [True], [False]
@@ -199,6 +160,21 @@ ROWS = {
         "see('block_size' in getattr(type(user)(user.environment), 'mistake', ''))",
         [False],
         [True],
+    ),
+}
+#: Corners in which the classes agree.
+ALIKE = {
+    "empty `params=` after a query": ("c.get('/?a', params={}); see(seen[0].target)", ["/?a"]),
+    "a list or `None` in a form": ("c.post('/', data={'a': [1, 2], 'b': None}); see(seen[0].body)", [b"a=1&a=2"]),
+    "a header that is `None` or bytes": (
+        "c.get('/', headers={'a': None, 'b': b'x'}); see(*map(seen[0].headers.get, 'ab'))",
+        [None, ["x"]],
+    ),
+    "`readline()` at a last line without an end": ("see(c.get('/', stream=True).readline()[:1])", [b"{"]),
+    "an error page that is not UTF-8": ("see(c.get('/status-500/body-latin').status_code)", [500]),
+    "nested `rename_request`": (
+        "with c.rename_request('outer'):\n with c.rename_request('inner'): pass\n see(c.request_name)",
+        ["outer"],
     ),
 }
 
@@ -216,20 +192,32 @@ def test_the_generated_scripts_make_exceptions_only_for_these_rows() -> None:
     assert cited <= set(ROWS)
 
 
-@pytest.mark.sample(4)
-@pytest.mark.parametrize("row", ROWS)
-def test_the_classes_differ_as_documented(row: str) -> None:
-    difference, found = ROWS[row], []
+def seen_by_both(script: str, settings: dict[str, Any] | None = None) -> list[list[Any]]:
+    """Return what the script sees with Locust's class, and with ours."""
+    found = []
     for base in (locust.FastHttpUser, FastHttpUser):
         with RecordingServer() as server, RecordingServer() as other, socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
             server.locations["other"] = other.url
-            with script_names(base, server, difference.settings or {}) as names:
+            with script_names(base, server, settings or {}) as names:
                 names.update(other=other, closed=f"http://127.0.0.1:{closed.getsockname()[1]}/")
-                found.append(run(difference.script, names))
-    assert found[0] in (difference.locust, difference.between, difference.newer_locust)
-    assert found[1] == difference.ours
-    assert any(one not in (None, difference.ours) for one in (difference.locust, difference.newer_locust))
+                found.append(run(script, names))
+    return found
+
+
+@pytest.mark.sample(4)
+@pytest.mark.parametrize("row", ROWS)
+def test_the_classes_differ_as_documented(row: str) -> None:
+    difference = ROWS[row]
+    assert seen_by_both(difference.script, difference.settings) == [difference.locust, difference.ours]
+    assert difference.locust != difference.ours
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("corner", ALIKE)
+def test_the_classes_agree_in_other_corners(corner: str) -> None:
+    script, expected = ALIKE[corner]
+    assert seen_by_both(script) == [expected, expected]
 
 
 @pytest.mark.parametrize(
