@@ -41,6 +41,12 @@ settings.register_profile("quick", settings.get_profile("repeatable"), max_examp
 
 SKIP_REASONS_SHOWN = 5
 
+#: With these, Rich, Typer and argparse change the width and the colours of output that tests read.
+CONSOLE_VARIABLES = (
+    *("COLUMNS", "LINES", "TERMINAL_WIDTH", "TERM", "COLORTERM", "TTY_COMPATIBLE", "TTY_INTERACTIVE"),
+    *("NO_COLOR", "FORCE_COLOR", "PY_COLORS", "GITHUB_ACTIONS"),
+)
+
 #: Workers take these first, so that no long file is left running alone at the end.
 LONGEST_FIRST = (
     "running/test_run.py",
@@ -139,11 +145,21 @@ def pytest_configure(config: pytest.Config) -> None:
     # Workers and the processes under test run with Python's defaults: PYTHONUNBUFFERED, for one, hides a missing flush.
     for name in [name for name in os.environ if name.startswith("PYTHON")]:
         del os.environ[name]
+    # Most of the product runs in those processes, so deprecations are errors there too.
+    filters = (line.rpartition(":") for line in config.getini("filterwarnings"))
+    os.environ["PYTHONWARNINGS"] = ",".join(f"{start}:/{modules}/" for start, _, modules in filters)
     ask_for_details()  # many tests read the lines of single checks; see `without_details`
     cpu_times.begin(config)
     performance.begin(config)
     recorder.begin(config)
     resume.begin(config)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart() -> None:
+    # Not earlier, so that pytest has chosen its own colours.
+    for name in CONSOLE_VARIABLES:
+        os.environ.pop(name, None)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import warnings
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,8 @@ from tests.support.processes import ROOT
 
 CHILD = """
 import os, signal
-assert not [name for name in os.environ if name.startswith("PYTHON")]
+assert {name for name in os.environ if name.startswith("PYTHON")} <= {"PYTHONWARNINGS"}
+assert not {"COLUMNS", "FORCE_COLOR"} & set(os.environ)
 assert signal.SIG_IGN not in map(signal.getsignal, (signal.SIGHUP, signal.SIGINT))
 """
 CASE = f"""
@@ -28,8 +30,20 @@ def test_it():
 def test_children_inherit_no_python_settings_and_no_ignored_signals(tmp_path: Path) -> None:
     (case := tmp_path / "test_case.py").write_text(CASE)
     script = 'trap "" HUP INT; PYTHONUNBUFFERED=1 PYTHONHASHSEED=1 exec "$0" -m pytest -p tests.conftest "$1"'
-    env = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    env = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "COLUMNS": "40", "FORCE_COLOR": "1"}
     subprocess.run(["sh", "-c", script, sys.executable, case], cwd=ROOT, env=env, check=True, timeout=120)
+
+
+@pytest.mark.parametrize("category", [DeprecationWarning, PendingDeprecationWarning])
+def test_a_deprecation_fails_a_test(category):
+    with pytest.raises(category):
+        warnings.warn("old", category, stacklevel=1)
+
+
+@pytest.mark.parametrize(("module", "code"), [("swarmproof.load.client", 1), ("__main__", 1), ("testscenarios", 0)])
+def test_a_deprecation_ends_a_child_if_our_module_causes_it(module, code):
+    script = f"import warnings; warnings.warn_explicit('old', DeprecationWarning, 'file.py', 1, {module!r})"
+    assert subprocess.run([sys.executable, "-c", script], check=False, timeout=60).returncode == code
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("", pytest.skip.Exception), ("true", pytest.fail.Exception)])
