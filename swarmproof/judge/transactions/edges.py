@@ -86,7 +86,7 @@ def edges_of(history: Transactions, versions: Versions) -> Edges:
         & (history.moments.status[versions.writer] != STATUS_FAIL)
         & ~versions.broken[versions.key]
     )
-    writer = np.append(np.where(usable, versions.writer, NONE), NONE)  # the last one is what NONE leads to
+    writer = np.append(np.where(usable, versions.writer, NONE), [NONE])  # the last one is what NONE leads to
 
     followed = np.flatnonzero(versions.key[1:] == versions.key[:-1])
     found.add(writer[followed], writer[followed + 1], WW)

@@ -20,7 +20,7 @@ def edges_of_registers(history: Registers, *, timed: bool) -> tuple[Edges, Edges
     """What is known of the order of the transactions; and with what follows if versions follow real time."""
     count, writes, reads = len(history.moments), history.writes, history.reads
     found = Collector(count)
-    writer = np.append(writes.transaction, NONE)
+    writer = np.append(writes.transaction, [NONE])
     found.add(writer[history.seen], reads.transaction, WR)
 
     # The version that follows each one, where somebody read it and wrote the key. Initial ones stand behind all writes.
@@ -76,7 +76,7 @@ def _in_time(history: Registers, edges: Edges, only_reads: Bools) -> Edges:
     returned = writes.key * size + np.searchsorted(calls, moments.ret[writes.transaction], side="right")
     place = np.searchsorted(called[order], returned)
     end = np.searchsorted(writes.key[order], writes.key, side="right")
-    later = np.append(np.where(place < end, edges.size + place, NONE), NONE)  # the initial versions have none
+    later = np.append(np.where(place < end, edges.size + place, NONE), [NONE])  # the initial versions have none
     key = writes.key[order]
     more = Collector(edges.transactions)
     more.add(joint, writes.transaction[order], JOINT)

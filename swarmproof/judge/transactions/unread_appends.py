@@ -23,7 +23,7 @@ def most_unordered_appends(history: Transactions, versions: Versions) -> int:
 
 def as_registers(history: Transactions, versions: Versions) -> list[Taken]:
     """Return the committed transactions of a history in which no anomaly refutes snapshot isolation."""
-    writer = np.append(versions.writer, NONE)
+    writer = np.append(versions.writer, [NONE])
     number = np.arange(len(versions.key))
     previous = writer[np.where(number == versions.start[versions.key], NONE, number - 1)]
     reads: defaultdict[int, dict[tuple[int, int], None]] = defaultdict(dict)

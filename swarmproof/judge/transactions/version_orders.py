@@ -55,7 +55,7 @@ class Budget:
 def taken(history: Registers) -> list[Taken]:
     """All transactions that took place."""
     reads: dict[int, list[tuple[int, int]]] = {}
-    writer = np.append(history.writes.transaction, NONE)
+    writer = np.append(history.writes.transaction, [NONE])
     seen = writer[history.seen].tolist()
     for number, key, other in zip(history.reads.transaction.tolist(), history.reads.key.tolist(), seen, strict=True):
         reads.setdefault(number, []).append((key, other))

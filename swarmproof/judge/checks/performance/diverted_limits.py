@@ -198,13 +198,13 @@ class _Bound(Samples):
 def _zeroed(times: Histogram, diverted: list[tuple[int, int]]) -> Histogram:
     """Set the highest times to 0 that can be those of diverted requests, given as their number and longest time."""
     counts, longest_us = np.array(sorted(diverted, key=lambda row: row[1])).T
-    at_least = np.append(np.cumsum(counts[::-1])[::-1], 0)
+    at_least = np.append(np.cumsum(counts[::-1])[::-1], [0])
     # From the highest bucket down: how many times there are, and how many of them can belong to diverted requests.
     indices, present = times.indices[::-1], np.cumsum(times.counts[::-1])
     possible = at_least[np.searchsorted(longest_us, lowest_equivalent_us(indices))]
     removed = present + np.minimum.accumulate(np.minimum(possible - present, 0))
     left = np.append(np.diff(present - removed, prepend=0), removed[-1])
-    values = np.append(np.minimum(highest_equivalent_us(indices), times.max_us), 0)
+    values = np.append(np.minimum(highest_equivalent_us(indices), times.max_us), [0])
     return Histogram.of(values[left > 0], left[left > 0])
 
 
