@@ -146,7 +146,7 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in [name for name in os.environ if name.startswith("PYTHON")]:
         del os.environ[name]
     # Most of the product runs in those processes, so deprecations are errors there too.
-    filters = (line.rpartition(":") for line in config.getini("filterwarnings"))
+    filters = (line.rpartition(":") for line in config.getini("filterwarnings") if line.startswith("error:"))
     os.environ["PYTHONWARNINGS"] = ",".join(f"{start}:/{modules}/" for start, _, modules in filters)
     ask_for_details()  # many tests read the lines of single checks; see `without_details`
     cpu_times.begin(config)
