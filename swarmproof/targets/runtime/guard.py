@@ -239,6 +239,8 @@ class Guard:
             self._watchdog.stdin.write(json.dumps([verb, subject]).encode() + b"\n")
             self._watchdog.stdin.flush()
         except OSError, ValueError:  # on Windows, a broken pipe is EINVAL
+            with contextlib.suppress(OSError):  # it tries the write again
+                self._watchdog.stdin.close()
             self._watchdog.poll()  # reap it
             return False
         return True

@@ -6,11 +6,11 @@ Also see tests/load/test_tasks.py and tests/running/test_locust_help.py.
 import csv
 import inspect
 import io
-import runpy
 import sys
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -101,10 +101,11 @@ def test_our_fire_treats_exceptions_as_locusts_does(kind: type[Exception], resto
 
     restore(EventHook, "fire")
     restore(log, "unhandled_greenlet_exception")
-    unpatched = runpy.run_path(locust.event.__file__, run_name="locust.unpatched_event")
+    unpatched = module_from_spec(locust.event.__spec__)
+    unpatched.__spec__.loader.exec_module(unpatched)
     reported: list[Exception] = []
     listeners.report_listener_errors(reported.append, lambda *_: False, lambda _: False)
-    assert outcome(EventHook()) == outcome(unpatched["EventHook"]())
+    assert outcome(EventHook()) == outcome(unpatched.EventHook())
     assert len(reported) == (kind not in listeners.ENDINGS)
 
 
