@@ -182,7 +182,7 @@ class Guard:
         with self._lock:
             if self._closed:
                 return
-            trees, paths, watchdog = list(self._trees), list(self._paths), self._watchdog
+            trees, paths = list(self._trees), list(self._paths)
         for tree in trees:
             tree.end()
         for tree in trees:
@@ -190,7 +190,7 @@ class Guard:
                 tree.wait(GONE_WITHIN_S)
                 self.release(tree)
         with self._lock:
-            self._closed = True
+            self._closed, watchdog = True, self._watchdog  # a release may have replaced it
         remove_paths(set(paths))
         if watchdog is not None and watchdog.stdin is not None:
             with contextlib.suppress(OSError):

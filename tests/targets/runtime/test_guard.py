@@ -139,6 +139,9 @@ def test_a_watchdog_that_was_killed_is_replaced(guard: Guard) -> None:
     assert guard._watchdog.stdin is not None
     guard._watchdog.stdin.close()  # as if this process were gone
     assert {first.wait(30), second.wait(30)} == {-signal.SIGKILL}
+    guard._watchdog.wait(30)
+    guard.close()
+    assert guard._watchdog.poll() is not None, "it also ends the one that it started while closing"
 
 
 def test_a_released_program_is_not_killed(guard: Guard) -> None:
