@@ -43,7 +43,7 @@ def test_the_rate_of_a_run_is_over_its_load(tmp_path: Path, begin_ms: int) -> No
     assert store.summary().rate == pytest.approx(1000)
     assert store.summary("envelope echo").rate == pytest.approx(1000)
     store.write_csv(tmp_path / "requests.csv")
-    rows = list(csv.DictReader((tmp_path / "requests.csv").open()))
+    rows = list(csv.DictReader((tmp_path / "requests.csv").read_text().splitlines()))
     assert [float(row["rate"]) for row in rows] == pytest.approx([1000, 1000])
 
 

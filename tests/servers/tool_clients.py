@@ -46,6 +46,7 @@ class ToolClient:
 
     def close(self) -> None:
         self.socket.close()
+        self.socket.shutdown()  # `close` does nothing after the server's close frame
 
     def __enter__(self) -> Self:
         return self

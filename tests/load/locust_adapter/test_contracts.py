@@ -250,8 +250,8 @@ def test_a_worker_reports_on_demand_and_holds_spawning_until_init(monkeypatch: p
         assert handled.wait(10)
     finally:
         worker.greenlet.kill()
-        worker.client.close(0)
-        master.close(0)
+        for end in (worker.client, master):
+            end.socket.context.destroy(linger=0)  # Locust's `close` leaves the context
 
 
 def test_errors_are_filtered_and_request_names_are_not(environment: Environment, restore: Restore) -> None:

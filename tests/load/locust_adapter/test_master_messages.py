@@ -15,7 +15,7 @@ def master():
     runner = Environment().create_master_runner("127.0.0.1", 0)
     yield runner
     runner.greenlet.kill()
-    runner.server.close(linger=0)
+    runner.server.socket.context.destroy(linger=0)  # Locust's `close` leaves the context
 
 
 def receive(master, kind, worker):

@@ -92,6 +92,7 @@ def test_a_body_that_broke_off_is_not_a_rejected_reply(hear, base, ending):
         with client.get("/", catch_response=True, **({"timeout": timeout_s} if base is HttpUser else {})) as response:
             if ending == "whole":
                 response.failure("expected yes")
+        (client if base is HttpUser else client.client).close()
     store = recorded()
     assert store.outcomes("GET /") == (0, 1, 0, 0)
     assert store.evidence.rejected_replies == ({"GET /": 1} if ending == "whole" else {})
@@ -113,7 +114,9 @@ def test_a_running_user_and_a_new_one_get_the_same_records(hear, status, monkeyp
         server.settimeout(5)
         pool.submit(respond)
         settings = {"host": f"http://127.0.0.1:{server.getsockname()[1]}"}
-        type("Reader", (FastHttpUser,), settings)(environment).client.get("/account")
+        session = type("Reader", (FastHttpUser,), settings)(environment).client
+        session.get("/account")
+        session.client.close()
     redirects = []
     monkeypatch.setattr(other_clients, "count_redirect", lambda operation, *_: redirects.append(operation))
     for is_counted in (False, True):

@@ -260,8 +260,10 @@ def test_a_tunnel_leads_to_the_server(https: Any) -> None:
         assert asked.startswith(b"CONNECT localhost:")
         server = socket.create_connection(("127.0.0.1", https.server_port))
         client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-        threading.Thread(target=copy, args=(client, server), daemon=True).start()
-        copy(server, client)
+        with client, server:
+            (upstream := threading.Thread(target=copy, args=(client, server), daemon=True)).start()
+            copy(server, client)
+            upstream.join(10)
 
     thread = threading.Thread(target=serve, daemon=True)
     thread.start()

@@ -276,7 +276,7 @@ class Unlucky(ReadsOnly):
 
 class Forgetful(ReadsOnly):
     def connect(self, node: Any) -> Any:
-        SmallClient(node.host, node.port)
+        SmallClient(node.host, node.port).close()
 
 
 class Circular(ReadsOnly):
