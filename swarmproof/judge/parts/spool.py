@@ -2,12 +2,11 @@
 
 import contextlib
 import pickle
-import tempfile
-import weakref
 from collections.abc import Iterator
 from typing import IO
 
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.storage.temporary import temporary_file_of
 
 
 class Spool[Item]:
@@ -43,8 +42,7 @@ class Spool[Item]:
     def _file_at(self, offset: int) -> Iterator[IO[bytes]]:
         try:
             if self._file is None:
-                self._file = tempfile.TemporaryFile()  # noqa: SIM115
-                weakref.finalize(self, _discard, self._file)
+                self._file = temporary_file_of(self)
             self._file.seek(offset)
             yield self._file
         except OSError as error:
@@ -52,8 +50,3 @@ class Spool[Item]:
                 f"cannot keep this long history in a temporary file: {error.strerror or error}; "
                 "set TMPDIR to a folder with enough space, and run `swarmproof check` on it"
             ) from error
-
-
-def _discard(file: IO[bytes]) -> None:
-    with contextlib.suppress(OSError):  # closing repeats a write that has failed
-        file.close()

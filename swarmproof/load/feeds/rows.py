@@ -22,6 +22,7 @@ from swarmproof.load.feeds.tables import read_table
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.setups.values import encode
 from swarmproof.load.startup.script_output import announce_warning
+from swarmproof.records.storage.temporary import temporary_file_of
 from swarmproof.records.storage.values import read_json
 
 logger = logging.getLogger(__name__)
@@ -42,7 +43,7 @@ class Rows:
     """All rows of a file that has some. Raises FeedError."""
 
     def __init__(self, path: Path, given: Format) -> None:
-        self._file = tempfile.TemporaryFile()  # noqa: SIM115  (lives as long as the rows)
+        self._file = temporary_file_of(self)
         self._ends = array("Q", [0])
         #: The line of each row, only in `swarmproof try`.
         self._lines = array("Q")

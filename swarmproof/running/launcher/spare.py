@@ -4,6 +4,7 @@ It starts before the plan is known. So the load uses it only if a new process wo
 otherwise it is discarded. This module is imported first and must stay light.
 """
 
+import atexit
 import contextlib
 import json
 import os
@@ -46,6 +47,7 @@ def start_spare() -> None:
         tree = start_under_keeper(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, env=env)
         assert tree.root.stdin is not None
         _spares.append(_Spare(tree, tree.root.stdin, inherited))
+        atexit.register(discard_spare)  # the command may fail before the load
 
 
 def discard_spare() -> None:
