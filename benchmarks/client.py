@@ -14,7 +14,6 @@ from gevent import monkey
 monkey.patch_all()
 
 import argparse  # noqa: E402
-import importlib  # noqa: E402
 import json  # noqa: E402
 import os  # noqa: E402
 import resource  # noqa: E402
@@ -35,18 +34,13 @@ from locust.env import Environment  # noqa: E402
 
 from benchmarks import stock  # noqa: E402
 from swarmproof.load.engine.loop import engine_of_this_thread  # noqa: E402
+from swarmproof.load.measuring.user_records import Loading  # noqa: E402
 from swarmproof.load.recording import statistics as batches  # noqa: E402
 from swarmproof.load.recording.statistics import Tally  # noqa: E402
+from swarmproof.load.time_slices import in_turns  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
 from swarmproof.records.measurements.latency import LatencyStore  # noqa: E402
 from swarmproof.records.recorder import recorder  # noqa: E402
-
-try:
-    from swarmproof.load.measuring.user_records import Loading
-    from swarmproof.load.time_slices import in_turns
-except ModuleNotFoundError:  # `benchmarks.against` also runs this file with release 0.6.0
-    Loading = importlib.import_module("swarmproof.load.fleet.measuring.user_records").Loading  # type: ignore[misc]
-    in_turns = importlib.import_module("swarmproof.load.fleet.load_control.time_slices").in_turns
 
 WARM_UP_S = 1.0
 

@@ -30,7 +30,7 @@ from benchmarks.cores import FIRST, LAST, on_cores
 from benchmarks.parts import Server
 from swarmproof.load.payloads import random_text
 from swarmproof.locustfiles import envelope, f00d, websocket_rpc
-from swarmproof.users.f00d import F00DClient
+from swarmproof.users.f00d.client import F00DClient
 
 USERS = 20
 WARM_UP_S = 0.2

@@ -39,7 +39,6 @@ from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.calls.messages import NO_REQUEST, UNREADABLE, ErrorReply, Push, as_bytes
-from swarmproof.protocols.calls.messages import Reply as Reply  # noqa: PLC0414  (released here)
 from swarmproof.protocols.errors import RemoteProtocolError
 
 options.offer("payload_bytes", "depth", "timeout", "connect_deadline", "engine", "tls_ca")

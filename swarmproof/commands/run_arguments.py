@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
 
-from swarmproof.load.startup.arguments import ALWAYS_SCRIPT_FIRST, SCRIPT_FIRST, SHARED, Answer, Question
+from swarmproof.load.startup.arguments import SCRIPT_FIRST, SHARED, Answer, Question
 from swarmproof.running.api.execution import OpenedPlan, is_several, open_plan
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
@@ -84,7 +84,7 @@ def _needs_check(flags: Set[str], user_files: Sequence[Path]) -> bool:
     """Whether to import the locustfile before the run, to sort these options of `swarmproof run`."""
     if any(flag.startswith(("-o", "--option")) for flag in flags):
         return True
-    if user_files and flags & (SCRIPT_FIRST | ALWAYS_SCRIPT_FIRST):
+    if user_files and flags & SCRIPT_FIRST:
         return True
     # The other flags go to swarmproof in any case, with a warning if the script defines them too. The text only
     # decides when that is found out: here, or from Locust's parser when the load begins.

@@ -1,6 +1,5 @@
 """All installed kinds of fault, and the selectors for their targets."""
 
-from collections.abc import Sequence
 from typing import Final
 
 from swarmproof.core.registry import Registry
@@ -9,6 +8,4 @@ from swarmproof.faults.plugin import prepare
 
 CATALOGUE: Final = Registry("swarmproof.faults", Fault, prepare)
 
-# The words of a target that are not the name of a process.
-SELECTORS: Final[Sequence[str]] = ("leader", "follower", "majority", "all")
 TARGET_FORMS: Final = "leader, follower, node N, majority, all, or the name of a server"

@@ -1,6 +1,6 @@
 """The fault class that plugins subclass, and its adapter to the full interface of the built-in kinds (`fault.py`).
 
-One class cannot serve both: the built-in kinds need many more hooks, and their released `heal` takes a node.
+One class cannot serve both: the built-in kinds need many more hooks, and their `heal` takes a node.
 """
 
 import inspect
@@ -79,7 +79,7 @@ _ATTRIBUTES: Final = tuple(Fault.__annotations__)
 #: Members of the full interface, which would have no effect in a subclass of the small one.
 _UNSUPPORTED: Final = frozenset(name for name in vars(full.Fault) if not name.startswith("_")) - {
     *vars(Fault),
-    # Released plugins were free to use these names.
+    # The manual does not reserve these names, so a plugin may use them for its own members.
     "heals_before_shutdown",
     "is_deployment",
     "acts_in_turn",

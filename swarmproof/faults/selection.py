@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from swarmproof.targets.base import Member, Target, member_named
+from swarmproof.targets.base import Member, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.runtime.errors import NoSuchTarget
 from swarmproof.targets.runtime.node import State
@@ -123,21 +123,10 @@ def cluster_for(text: str, targets: Sequence[Target]) -> ClusterTarget | None:
     return clusters[0] if len(clusters) == 1 else None
 
 
-def find_member(targets: Sequence[Target], text: str) -> Member:
-    """The one process that `text` names: `app`, `n2`, `node 2 of store`. Errors: NoSuchTarget."""
-    places, node = resolve([_service(target) for target in targets], text)
-    return member_named([targets[place] for place in places], node or text)
-
-
 def candidates(targets: Sequence[Target], text: str) -> list[Member]:
     """The process that `text` names, or else all among which it selects. Errors: NoSuchTarget."""
     places, node = resolve([_service(target) for target in targets], text)
     return [member for place in places for member in targets[place].select_members(node)]
-
-
-def check_target(targets: Sequence[Target], text: str) -> None:
-    """Raise NoSuchTarget if the selector `text` can never match one of these targets."""
-    hit_by(text, targets)
 
 
 def choose(targets: Sequence[Target], text: str, rng: random.Random) -> Choice:

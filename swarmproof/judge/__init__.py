@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from swarmproof.judge.judging import check_history, judge
     from swarmproof.judge.order.linearizability import Limits
     from swarmproof.judge.verdict import (
-        EXIT_HARNESS_FAILED,
         INVALID,
         MISSED,
         NOT_APPLICABLE,
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
     )
 
 __all__ = [
-    "EXIT_HARNESS_FAILED",
     "EXIT_INVALID",
     "EXIT_THRESHOLD",
     "EXIT_UNKNOWN",

@@ -318,7 +318,9 @@ class Case:
         faults = [FaultPeriod.of(fault) for fault in self.faults_and_spikes if fault.took_effect]
         if not faults:
             return {}
-        reads = {name: ledger.read.how for name, ledger in self.ledgers().items() if ledger.read and not ledger.problem}
+        reads = {
+            name: ledger.read.how for name, ledger in self.ledgers().items() if ledger.read and not ledger.read_problem
+        }
         return {
             name: Backlog(how.delays, how.allowed_s, self.info, faults, problem=how.delay_problem or "")
             for name, how in reads.items()

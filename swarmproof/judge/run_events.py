@@ -4,7 +4,7 @@ import struct
 from array import array
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import chain, count, islice, repeat
 from operator import getitem, sub
 from pkgutil import resolve_name
@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.transactions.columns import without_gc
 from swarmproof.records.histories.block_traces import PACKED_PREFIX
-from swarmproof.records.histories.events import LIST_APPEND, TRANSACTION, read_event_fields
+from swarmproof.records.histories.events import TRANSACTION, read_event_fields
 from swarmproof.records.histories.history import consumes, is_write
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, LEDGER, WRITE, trace_of
 from swarmproof.records.histories.operations import OK
@@ -72,11 +72,11 @@ class RunEvents:
     """``packed``: the events of one workload, as its `WorkloadSpec.pack` returned them. ``others``: by workload."""
 
     activity: Activity
-    packed: Any = None
-    others: dict[str, list[Event]] = field(default_factory=dict)
-    packed_workload: str = LIST_APPEND  # the released constructor implied it
+    packed: Any
+    others: dict[str, list[Event]]
+    packed_workload: str
     #: Which rows of `activity` belong to ledgers.
-    in_ledger: Bools | np.bool_ = np.False_
+    in_ledger: Bools | np.bool_
 
     @property
     def ledger_acknowledgements(self) -> Ints:

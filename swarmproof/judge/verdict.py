@@ -9,7 +9,6 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.listing import name_some
 from swarmproof.judge.answers import Decision, decide, harness_error
 from swarmproof.judge.assessment import Assessment
@@ -17,7 +16,6 @@ from swarmproof.judge.assessment import Examined as Examined  # noqa: PLC0414
 from swarmproof.judge.imported_checks import assessment_of
 from swarmproof.judge.kinds import INVARIANT as INVARIANT  # noqa: PLC0414
 from swarmproof.judge.kinds import RACE, THRESHOLDS
-from swarmproof.judge.observations.rulings import Ruling as Ruling  # noqa: PLC0414
 from swarmproof.judge.public_check import Check as Check  # noqa: PLC0414
 from swarmproof.judge.questions import HARNESS_ERROR
 from swarmproof.judge.questions import INVALID as INVALID  # noqa: PLC0414
@@ -31,8 +29,6 @@ from swarmproof.judge.wording import lasting as lasting  # noqa: PLC0414
 from swarmproof.judge.wording import plural as plural  # noqa: PLC0414
 from swarmproof.judge.wording import share as share  # noqa: PLC0414
 from swarmproof.records.storage.json_record import JsonRecord
-
-EXIT_HARNESS_FAILED = EXIT_HARNESS  # its name in release 0.1.0
 
 SEVERITY = {NOT_APPLICABLE: 0, MISSED: 0, NOT_CLAIMED: 0, VALID: 1, UNKNOWN: 2, INVALID: 3}
 _WORST_FIRST = (INVALID, UNKNOWN, MISSED, NOT_CLAIMED, VALID, NOT_APPLICABLE)
@@ -147,10 +143,6 @@ class Verdict:
         """Whether the run has a workload, an invariant or a threshold."""
         kinds = {check.kind for check in self.checks if check.verdict != NOT_APPLICABLE}
         return bool(self.claimed or kinds & {INVARIANT, THRESHOLDS})
-
-    @property
-    def missed_threshold(self) -> bool:
-        return any(check.verdict == MISSED for check in self.checks)
 
     @property
     def exit_code(self) -> int:

@@ -12,7 +12,6 @@ import inspect
 import logging
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property
 from time import monotonic_ns
 from typing import Any, ClassVar, Final
 
@@ -230,11 +229,6 @@ class ProtocolUser(User):
         if not any(offers_engine(user_class, parsed) for user_class in self.environment.user_classes):
             raise OptionMistake(no_engine_for([type(self)]))
         return None
-
-    @cached_property
-    def exchange(self) -> Any:
-        """The name of `engine_connection` in release 0.1.0. A subclass may use the name for something else."""
-        return self.engine_connection
 
     def engine_connection_class(self) -> type[EngineConnection] | None:
         """Return the class that sends this user's requests with `--engine`, or None to run its tasks instead."""

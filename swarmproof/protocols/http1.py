@@ -19,7 +19,6 @@ from swarmproof.protocols.frames import TRUNCATED
 MAX_HEAD_BYTES: Final = 16 * 1024
 # A value of 64 KiB is 88 KiB of base64, and a reply carries a handful of them at most.
 MAX_BODY_BYTES: Final = 1024 * 1024
-MAX_CHUNK_LINE_BYTES: Final = MAX_HEAD_BYTES
 
 MALFORMED: Final = "malformed HTTP response"
 TOO_LARGE: Final = "HTTP response too large"

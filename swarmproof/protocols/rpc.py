@@ -141,13 +141,6 @@ def encode_notification(method: str, params: object = None) -> str:
     return _dump(_strict_call({"jsonrpc": "2.0"}, method, params), 0)
 
 
-def encode_batch(requests: list[str]) -> str:
-    """A batch of the strict dialect out of encoded requests and notifications."""
-    if not requests:
-        raise LocalProtocolError("a batch needs at least one request")
-    return f"[{','.join(requests)}]"
-
-
 def decode_reply(text: str | bytes, dialect: Dialect = "call") -> RpcReply | list[RpcReply]:
     """The reply, or the list of replies to a batch (strict dialect only), checked member by member.
 

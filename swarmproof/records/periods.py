@@ -2,10 +2,10 @@
 
 import re
 
-from swarmproof.records.durations import FORMS, UNITS_S, parse_duration_s
+from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.rates import parse_stages, show_stages
 
-__all__ = ["FORMS", "UNITS_S", "parse_duration_s", "parse_load_rate", "parse_period_s", "show_s"]
+__all__ = ["parse_duration_s", "parse_load_rate", "parse_period_s", "show_s"]
 
 _PLUS_MINUS = re.compile(r"±|\+-|\+/-")
 

@@ -135,13 +135,8 @@ def check_path(
     return verdict.exit_code
 
 
-def show_verdict(verdict: Verdict, printer: Printer, problems: Sequence[str] = ()) -> None:
-    """Print the answers of a verdict whose run is not at hand."""
-    _show(verdict, _of_history(verdict, problems), printer, with_report=False)
-
-
-def _of_history(verdict: Verdict, problems: Sequence[str] = ()) -> Contents:
-    contents = Contents(RunDirectory(Path()), problems=list(problems))
+def _of_history(verdict: Verdict) -> Contents:
+    contents = Contents(RunDirectory(Path()))
     contents.use_verdict(verdict)
     return contents
 

@@ -11,14 +11,12 @@ from swarmproof.judge.outages.detection import IN_FLIGHT_S
 from swarmproof.judge.outages.recovery import FaultRecovery, Imprecision, RecoveryTime, length_text, seconds_text
 from swarmproof.records.run.faults import FaultRecord, Leadership
 from swarmproof.records.run.leadership import Leader
-from swarmproof.report.numbers import count, duration, times_of
 from swarmproof.report.stored_verdict import ExampleOperation
 from swarmproof.report.topics.failures import cut
 
 if TYPE_CHECKING:
     from swarmproof.report.contents import Contents
 
-__all__ = ["count", "duration", "times_of"]  # names of release 0.1.0
 
 #: If the bounds of a recovery time are further apart, the reason is given.
 _WIDE_S: Final = 1.0

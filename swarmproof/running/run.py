@@ -19,15 +19,13 @@ from swarmproof.running.launcher.remote_workers import RemoteWorkers
 from swarmproof.running.load import choose_hosts
 from swarmproof.running.own_clusters import prepare_own_clusters
 from swarmproof.running.performance_report import print_performance_report
-from swarmproof.running.request import HarnessFailed, LoadRefused, RunRequest
+from swarmproof.running.request import RunRequest
 from swarmproof.running.resolved import ResolvedPlan
 from swarmproof.running.session import Session
 from swarmproof.running.supervisor import Supervisor
 from swarmproof.running.web_session import WebSession
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.runtime.errors import TargetError
-
-__all__ = ["HarnessFailed", "LoadRefused", "RunRequest", "Session", "run", "supervise"]
 
 # The web UI accepts any number of users; the targets' connection limits are set for this many.
 WEB_USERS = 10_000

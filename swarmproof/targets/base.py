@@ -19,11 +19,9 @@ from swarmproof.targets.network.packets import PacketNetwork
 from swarmproof.targets.references import Referable
 from swarmproof.targets.rollouts import Rollout, Site, Version
 from swarmproof.targets.runtime.agent.node import AgentNode
-from swarmproof.targets.runtime.errors import NoSuchTarget
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, NodeSpec, Runtime
 from swarmproof.targets.runtime.process import ChildProcess, LocalRuntime
-from swarmproof.targets.runtime.sockets.loopback import CONNECT_TIMEOUT_S as CONNECT_TIMEOUT_S  # noqa: PLC0414  released here
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK as LOOPBACK  # noqa: PLC0414
 from swarmproof.targets.runtime.sockets.loopback import accepts as accepts  # noqa: PLC0414
 from swarmproof.targets.stores.activity import StoreActivity
@@ -408,14 +406,3 @@ def room_for(users: int, arguments: Sequence[str], *options: str) -> list[str]:
         return []
     given = {argument.partition("=")[0] for argument in arguments}
     return [word for option in options if option not in given for word in (option, str(max(2 * users, LARGE_ROOM)))]
-
-
-def member_named(targets: Sequence[Target], name: str) -> Member:
-    """The member with this name, or the only member of the target with this name. Errors: NoSuchTarget."""
-    names: list[str] = []
-    for target in targets:
-        for member in target.members:
-            if member.name == name or (target.name == name and len(target.members) == 1):
-                return member
-            names.append(member.name)
-    raise NoSuchTarget(f"there is no {name!r} here; there are: {', '.join(names) or 'no targets'}")

@@ -32,7 +32,6 @@ from swarmproof.targets.stores.systems import LEADER, REPLICATED, SYSTEMS
 
 LEADER_WITHIN_S = 15.0  # at most 2 s on a quiet machine; the rest is room for a loaded one
 STATUS_TIMEOUT_S = 1.0
-NODE_COUNTS = (1, 3, 5)
 
 
 class ClusterMember(Member):

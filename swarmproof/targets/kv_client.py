@@ -7,7 +7,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self
 
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.kv import (
@@ -20,7 +20,6 @@ from swarmproof.protocols.kv import (
     KvReply,
     KvRequest,
     KvStatus,
-    Leader,
 )
 from swarmproof.targets.runtime.node import FailedProbe
 
@@ -60,11 +59,6 @@ class NodeStatus(NamedTuple):
     in_flight: int = 0
     #: Grows with each commit, in a system that can acknowledge one before `position` includes it.
     commits: int = 0
-
-    if not TYPE_CHECKING:  # type: ignore[misc]  # fields of KvStatus, which was released in its place
-        id, members = 0, ()
-        leader = property(lambda self: Leader(0, "") if self.leader_known else None)
-        last_log_index = property(lambda self: self.position + self.in_flight)
 
 
 class NodeConnection(ABC):

@@ -62,7 +62,6 @@ def test_every_library_that_the_packages_import_is_a_dependency() -> None:
     project = PROJECT["project"]
     extras = [libraries for name, libraries in project["optional-dependencies"].items() if name != "dev"]
     known = names(project["dependencies"]).union(*map(names, extras))
-    known.add("hdrhistogram")  # only for two released conversions, which say how to install it
     foreign = set()
     for package in packages:
         for source in (ROOT / package).rglob("*.py"):

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
-from swarmproof.faults.selection import check_target, find_member, split_target
+from swarmproof.faults.selection import candidates, hit_by, split_target
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.cluster import node_names
 from swarmproof.targets.runtime.errors import NoSuchTarget
@@ -31,29 +31,29 @@ BOTH = [_Named("red"), _Named("blue")]
 @pytest.mark.parametrize("word", ["leader", "follower", "majority", "halves", "bridge", "all"])
 def test_among_several_clusters_one_must_be_named(word: str) -> None:
     with pytest.raises(NoSuchTarget) as refused:
-        check_target(BOTH, word)
+        hit_by(word, BOTH)
     assert f"{word} of red, {word} of blue" in str(refused.value)
-    check_target(BOTH, f"{word} of blue")
-    check_target(BOTH[:1], word)
+    hit_by(f"{word} of blue", BOTH)
+    hit_by(word, BOTH[:1])
 
 
 def test_a_cluster_that_is_not_there_is_told_with_those_that_are() -> None:
     with pytest.raises(NoSuchTarget, match=r"'green'.*leader of red, leader of blue"):
-        check_target(BOTH, "leader of green")
+        hit_by("leader of green", BOTH)
     with pytest.raises(NoSuchTarget, match="requires a cluster"):
-        check_target([], "leader of green")
+        hit_by("leader of green", [])
 
 
 def test_node_two_is_that_of_the_cluster_that_has_one() -> None:
     red, blue = _with_nodes("red", 3), _with_nodes("blue", 5)
-    assert find_member([red], "node 2") is red.members[1]
-    assert find_member([red, blue], "n4").name == "blue-n4"
-    assert find_member([red, blue], "node 2 of red").name == "red-n2"
-    assert find_member([red, blue], "blue-n1").name == "blue-n1"
+    assert candidates([red], "node 2") == [red.members[1]]
+    assert candidates([red, blue], "n4") == [blue.members[3]]
+    assert candidates([red, blue], "node 2 of red") == [red.members[1]]
+    assert candidates([red, blue], "blue-n1") == [blue.members[0]]
     with pytest.raises(NoSuchTarget, match="n2 of red, n2 of blue"):
-        find_member([red, blue], "node 2")
+        candidates([red, blue], "node 2")
     with pytest.raises(NoSuchTarget, match="red has no n4; its nodes are: red-n1, red-n2, red-n3"):
-        find_member([red, blue], "node 4 of red")
+        candidates([red, blue], "node 4 of red")
 
 
 def test_a_name_is_split_from_its_selector_and_other_names_are_left_alone() -> None:

@@ -22,7 +22,6 @@ from swarmproof.judge.stored_decision import decision_of
 from swarmproof.judge.verdict import Check, Verdict
 from swarmproof.plugins import Losses
 from swarmproof.records.run.observations import Observation, append_observation
-from swarmproof.workloads.ledger.history import LedgerHistory, ReadProblem
 from swarmproof.workloads.queue.checker import QueueChecker
 from swarmproof.workloads.sets.checker import SetsChecker
 from tests.ground_truth import store
@@ -115,13 +114,6 @@ def test_a_renamed_check_keeps_its_counts_and_its_advice():
     assert (finding.question, finding.kind, finding.next_step) == (DATA, "posts", "post once")
     reworded = replace(losses.as_check(), verdict=INVALID, reason="something else")
     assert Verdict([reworded]).decision.next_steps != ["post once"]
-
-
-def test_the_released_problem_of_a_ledger_is_still_a_text():
-    ledger = LedgerHistory(next_steps=["log in"])
-    assert (ledger.problem, ledger.why_unreadable()) == ("", None)
-    ledger.set_problem(ReadProblem.DOUBTFUL, "401; log in")
-    assert (ledger.problem, ledger.why_unreadable()) == ("401; log in", Message("401", "log in"))
 
 
 @pytest.mark.parametrize("details", ["", "note 7 was read before note 6"])

@@ -11,7 +11,6 @@ from swarmproof.protocols.rpc import (
     Id,
     RpcReply,
     decode_reply,
-    encode_batch,
     encode_notification,
     encode_reply,
     encode_request,
@@ -46,11 +45,6 @@ def test_requests_of_the_strict_dialect_are_the_ones_of_the_specification():
     assert encode_notification("log", {"a": "é"}) == '{"jsonrpc":"2.0","method":"log","params":{"a":"é"}}'
 
 
-def test_a_batch_is_an_array_of_requests():
-    members = [encode_request(1, "a", None, "jsonrpc"), encode_notification("b")]
-    assert encode_batch(members) == '[{"jsonrpc":"2.0","id":1,"method":"a"},{"jsonrpc":"2.0","method":"b"}]'
-
-
 def test_what_a_dialect_does_not_allow_is_our_own_error():
     with pytest.raises(LocalProtocolError, match="object or an array"):
         encode_request(1, "add", 5, "jsonrpc")
@@ -62,8 +56,6 @@ def test_what_a_dialect_does_not_allow_is_our_own_error():
         encode_request([1], "add")  # type: ignore[arg-type]
     with pytest.raises(LocalProtocolError, match="choose one of call, jsonrpc"):
         encode_request(1, "add", None, "soap")  # type: ignore[arg-type]
-    with pytest.raises(LocalProtocolError, match="at least one"):
-        encode_batch([])
 
 
 @dialects

@@ -17,7 +17,6 @@ from swarmproof.records.histories.events import (
     TRANSACTION,
     EventLog,
     RecordedEvent,
-    names_in,
     read_events,
 )
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
@@ -62,7 +61,6 @@ def test_every_outcome_comes_back(tmp_path: Path) -> None:
     assert done.return_ns >= done.call_ns
     assert (refused.status, refused.value, refused.told, refused.error) == (FAIL, "a", False, "full")
     assert (unknown.status, unknown.value, unknown.return_ns) == (INFO, "b", None)
-    assert names_in([done, refused, unknown]) == {LIST_APPEND: ["k"], QUEUE: ["q"]}
 
 
 def test_short_and_long_forms_mean_the_same(tmp_path: Path) -> None:

@@ -22,10 +22,10 @@ from swarmproof.report.comparison.comparing import differences, identity
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import export
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.text.console import report_lines
 from swarmproof.running.plan.schema import PlanError, parse_plan
 from tests.judge.synthetic import simulate, write_run
+from tests.report.made import render_html
 
 S = 1_000_000_000
 #: A healthy run in the stored format, written out so that it does not depend on the types under test.

@@ -13,9 +13,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
-from swarmproof.report.pages.html import render_html
 from tests.judge.build import append, get
 from tests.judge.synthetic import S, fault, write_run
+from tests.report.made import render_html
 
 PAGE = "https://store.example/a?b&c"
 TARGET = {"words": {"append": "INSERT"}, "advice": {"lost write": {"setting": "sync = 'ANY 1 (n1)'", "page": PAGE}}}

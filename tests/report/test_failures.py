@@ -11,8 +11,8 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report import print_report, render_report
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
-from swarmproof.report.pages.html import render_html
 from tests.report import made
+from tests.report.made import render_html
 
 REFUSED = "ConnectionRefusedError(111, 'Connection refused')"
 HOSTILE = "\x1b[2J[bold]<script>alert(1)</script>"

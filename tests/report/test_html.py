@@ -14,12 +14,13 @@ from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import write_html
 from swarmproof.report.contents import read_contents
-from swarmproof.report.pages.html import render_html, reproduction
+from swarmproof.report.pages.html import reproduction
 from swarmproof.report.pages.page import element
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import report_lines
 from swarmproof.report.topics.generator import arrivals_text, generator_lines
 from tests.report import made
+from tests.report.made import render_html
 
 MAX_PAGE_BYTES = 6_000_000
 

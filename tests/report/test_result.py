@@ -17,10 +17,10 @@ from swarmproof.report.conclusion import judge_and_publish
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.result import result_of
 from swarmproof.report.text.printer import Printer
 from tests.report import made
+from tests.report.made import render_html
 
 HEADLINES = ["VALID", "INVALID", "UNKNOWN", "HARNESS ERROR", "THRESHOLD MISSED"]
 GREEN = "\x1b[1;32m"

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from swarmproof.load import options
-from swarmproof.running.launcher.locust_process import find_scenario
+from swarmproof.running.launcher.scenarios import find_scenario
 from swarmproof.running.load_hosts import hosts_for, hosts_for_own, refuse_unrouted_host
 from swarmproof.running.plan.host_options import MULTI_TARGET
 from swarmproof.targets.runtime.errors import TargetError

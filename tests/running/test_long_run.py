@@ -15,9 +15,9 @@ import pytest
 import requests
 
 from swarmproof.core.exit_codes import EXIT_INTERRUPTED, EXIT_TERMINATED, EXIT_UNKNOWN
-from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.run_directory import LATENCY_HLOG, VERDICT_JSON, RunDirectory
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.records.measurements.hlog_reading import read_hlog
 from tests.support.leftovers import MARK, await_nothing_left, swarmproof
 from tests.support.processes import Process, wait_until
 

@@ -15,6 +15,7 @@ from pydantic import ValidationError
 
 from swarmproof.protocols.f00d import Packet, encode_packet
 from swarmproof.records.run.faults import read_faults
+from swarmproof.records.run.resources import SHORTEST_SAMPLE_S
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.main_job import Job, plan_text
 from swarmproof.running.plan.schema import parse_plan
@@ -118,6 +119,10 @@ def test_a_device_sends_the_plans_acknowledgement_until_the_supervisor_ends(stac
 
 def test_faults_reach_the_server_and_it_outlives_the_supervisor(stack: Stack, envelope: psutil.Process) -> None:
     supervisor = stack.envelope_supervisor()
+    (member,) = supervisor.targets[0].members
+    member.process.usage()
+    time.sleep(SHORTEST_SAMPLE_S)  # a reading covers the time since the previous one
+    assert member.process.usage().demand.allowed >= 1
     assert supervisor.engine.inject("pause", "envelope").took_effect
     assert envelope.status() == psutil.STATUS_STOPPED
     supervisor.engine.heal()

@@ -13,8 +13,8 @@ from swarmproof.running.services import start_all, stop_all
 from swarmproof.systems.command.readiness import HttpReady, LogReady, TcpReady, parse_ready
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.reference.target import SCHEMES, ServerTarget
-from swarmproof.targets.base import Context, Target, accepts, member_named
-from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError, TargetNotReady, TargetNotStarted
+from swarmproof.targets.base import Context, Target, accepts
+from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.process import State
 from swarmproof.targets.runtime.sockets.ports import free_ports, is_free
 
@@ -201,13 +201,6 @@ def test_when_one_target_fails_those_before_it_are_stopped(around: Context) -> N
         start_all(targets, said.append)
     assert good.members[0].process.state is State.EXITED
     assert len(said) == 1
-
-
-def test_members_are_found_by_name_and_strangers_named_with_what_there_is(around: Context) -> None:
-    target = listener(around)
-    assert member_named([target], "mine") is target.members[0]
-    with pytest.raises(NoSuchTarget, match="there is no 'other' here; there are: mine"):
-        member_named([target], "other")
 
 
 def test_stopping_is_idempotent(around: Context) -> None:

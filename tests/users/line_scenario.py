@@ -6,7 +6,8 @@
 from locust import task
 
 from swarmproof.load.extension import always_record  # noqa: F401
-from swarmproof.users.framed import FramedUser, Reply
+from swarmproof.protocols.calls.messages import Reply
+from swarmproof.users.framed import FramedUser
 
 
 class LineCodec:

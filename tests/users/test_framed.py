@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 from gevent.server import StreamServer
 
+from swarmproof.protocols.calls.messages import Reply
 from swarmproof.records.measurements import violations
-from swarmproof.users.framed import FramedUser, Reply
+from swarmproof.users.framed import FramedUser
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import run_locust
 from tests.users.dishonest.tcp import MisbehavingServer, Peer

@@ -25,9 +25,9 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
-from swarmproof.report.pages.html import render_html
 from swarmproof.running.api.from_records import result
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS
+from tests.report.made import render_html
 
 
 class Shop:

@@ -14,10 +14,8 @@ from collections.abc import Mapping, Set
 from types import FunctionType
 from typing import Any, Final
 
-from swarmproof.load.recording.expectations import Wrong, ask, field, wrong_fields
+from swarmproof.load.recording.expectations import Wrong, ask, wrong_fields
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
-
-__all__ = ["Wrong", "check_form", "field", "names_status", "wrong"]
 
 # Whether the usual types of expectation are about the status: `isinstance` is slow with abstract classes.
 _IS_STATUS: Final[dict[type, bool]] = {int: True, range: True, set: True, dict: False, FunctionType: False}

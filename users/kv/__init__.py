@@ -1,5 +1,1 @@
 """Users of replicated key-value stores."""
-
-from swarmproof.users.kv.raft import RaftKvClient, RaftKvUser
-
-__all__ = ["RaftKvClient", "RaftKvUser"]

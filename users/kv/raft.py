@@ -25,29 +25,12 @@ from swarmproof.protocols.kv import KvReply, KvRequest
 from swarmproof.targets.stores.address import Login, parse_store_host
 from swarmproof.targets.stores.schemes import known_schemes, resolve_scheme, scheme_of, store_class
 from swarmproof.targets.stores.url_check import check_url
-from swarmproof.users.kv.client import (  # names of release 0.1.0 among them
-    ATTEMPT_TIMEOUT_S,
-    NO_LEADER,
-    NO_LEADER_PAUSE_MAX_S,
-    NO_LEADER_PAUSE_S,
-    OUTCOME_UNKNOWN,
+from swarmproof.users.kv.client import (
     Attempts,
     KvClient,
-    OutcomeUnknown,
 )
 from swarmproof.users.kv.cluster import Cluster, KvSession, Node
 from swarmproof.users.kv.user import KvUser
-
-__all__ = [
-    "ATTEMPT_TIMEOUT_S",
-    "NO_LEADER",
-    "NO_LEADER_PAUSE_MAX_S",
-    "NO_LEADER_PAUSE_S",
-    "OUTCOME_UNKNOWN",
-    "OutcomeUnknown",
-    "RaftKvClient",
-    "RaftKvUser",
-]
 
 options.offer("store_password", "tls_ca")
 

@@ -40,7 +40,6 @@ from swarmproof.protocols.tool_call import (
 )
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Gathered, ToolSession
-from swarmproof.users.websocket.tools_session import ToolAnswer as ToolAnswer  # noqa: PLC0414
 from swarmproof.users.websocket.user import WebSocketUser
 
 if TYPE_CHECKING:

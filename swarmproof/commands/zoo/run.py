@@ -194,6 +194,3 @@ def line_of(row: Row) -> str:
         f"{row.exhibit.name:<24} caught in {row.caught} of {row.runs} runs ({by or 'by none'}){alarms}: {row.sentence}"
     )
     return "\n".join([text, *(f"    {line}" for line in row.missed)])
-
-
-run_plan = run_scenario  # its released name

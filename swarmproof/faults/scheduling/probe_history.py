@@ -13,7 +13,6 @@ from swarmproof.records.run_directory import RunDirectory
 PROCESS = "supervisor"
 # Client numbers of users start at 0; these stand far away from them.
 PROBE_CLIENT = 1_000_000_000
-FINAL_READ_CLIENT = 1_000_001_000  # plus the node's number
 
 
 class SupervisorHistory:

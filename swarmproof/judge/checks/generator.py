@@ -185,7 +185,7 @@ def _lag(info: RunInfo, sizing: Sizing) -> Iterator[Observation]:
             why = f"a call in {load.stalls.blocking_call} blocked all users for up to {load.hub_lag_max_s or 0:.1f} s"
         elif was_held_up(load):
             why = f"it was held up for up to {lag_s:.2f} s, although it used only {share:.0%} of a core"
-        text = f"the generator itself was the bottleneck: {why}"  # tests that earlier releases generated look for this
+        text = f"the generator itself was the bottleneck: {why}"
         step = f"{remedy_for_lag(info, sizing)}; to accept the delays, add --tolerate {LAG_TOLERANCE}"
         yield Observation(GENERATOR_TROUBLE, LAG, text, next_step=step)
 

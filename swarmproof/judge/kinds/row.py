@@ -3,7 +3,7 @@
 from collections.abc import Set
 from dataclasses import KW_ONLY, dataclass
 
-from swarmproof.judge.questions import UNKNOWN, Question
+from swarmproof.judge.questions import Question
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,3 @@ class Kind:
     @property
     def is_observation(self) -> bool:
         return self.effect is not None
-
-    @property
-    def can_be_unknown(self) -> bool:
-        return self.effect == UNKNOWN or bool(self.remedy_if_unknown)

@@ -5,7 +5,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.registry import Registry
-from swarmproof.records.measurements.roles import is_connection_attempt  # noqa: F401  (it was released here)
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo, TargetInfo
 from swarmproof.records.run.traffic import is_loopback_host

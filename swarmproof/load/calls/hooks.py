@@ -14,7 +14,7 @@ logger = logging.getLogger(__name__)
 class ConnectionHooks:
     """A mixin for users whose client has one connection."""
 
-    #: Older scripts may have a method with a hook's name and other parameters. It is then not called.
+    #: Whether a script may have a method with a hook's name and other parameters, such as a task. It is not called.
     predates_hooks: ClassVar[bool] = True
 
     def on_connect(self) -> None:

@@ -17,7 +17,7 @@ import gevent
 from swarmproof.core.details import wants_details
 from swarmproof.core.redaction import redact
 from swarmproof.load.observing.background_errors import background_errors
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.read_protocol import APPLICATION, DONE, READY, ReadStatus, release_file, task_file
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError

@@ -15,10 +15,9 @@ from locust.runners import MasterRunner
 from swarmproof.load.final_reading.phase import FinalReader
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.locust_adapter.listeners import listeners_of
-from swarmproof.load.own_options import own_option
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup.jobs import ReadJob
-from swarmproof.load.startup.launch import is_planned
 from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.histories.writers import Written, store_names, written_in
 from swarmproof.records.recorder import recorder

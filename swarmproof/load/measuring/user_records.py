@@ -20,8 +20,7 @@ from swarmproof.load.observing.pending_checks import running_greenlets
 from swarmproof.load.observing.slow_examples import prepare_slow_examples, start_watches, take_slow_examples
 from swarmproof.load.observing.split_times import SplitTimes
 from swarmproof.load.observing.user_census import UserCensus
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.time_slices import at_once
 from swarmproof.records.measurements.latency import Delta
 from swarmproof.records.recorder import recorder

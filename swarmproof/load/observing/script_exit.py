@@ -23,7 +23,7 @@ from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.runtime.processes import exit_now, intercept_exit
 from swarmproof.load.observing.script_endings import note_quit
 from swarmproof.load.observing.script_exceptions import is_ours
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 
 logger = logging.getLogger("swarmproof.fleet")

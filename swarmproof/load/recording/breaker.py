@@ -18,10 +18,8 @@ import pybreaker
 from gevent import getcurrent
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.recording.breakers import RESET_S, breaker_of
+from swarmproof.load.recording.breakers import RESET_S
 from swarmproof.records.recorder import recorder
-
-__all__ = ["Breaker", "RecordedBreaker", "breaker_of"]
 
 logger = logging.getLogger(__name__)
 

@@ -65,11 +65,6 @@ REFUSED: Final = {
 }
 #: If a locustfile defines one of these, it gets it even without -f.
 SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
-#: And these even with a plan: released scripts may have used the names.
-ALWAYS_SCRIPT_FIRST: Final = frozenset(
-    {"--repeat", "--for", "--max-disk", "--kubernetes", "--details", "--iterations", "--label"}
-    | {"--prometheus", "--prometheus-query", "--prometheus-header", "--prometheus-ca"}
-)
 
 
 @dataclass
@@ -223,7 +218,6 @@ class _Sorter:
         flags = {PREFIX + flag[2:]: flag for flag in question.run_options if flag.startswith("--")}
         for flag in question.run_options:
             script_first = not question.locustfiles or (flag in SCRIPT_FIRST and not question.has_plan)
-            script_first |= flag in ALWAYS_SCRIPT_FIRST
             if not (self._is_contested(flag) and script_first) or key_of(flag) in with_o:
                 flags[flag] = flag
         return flags

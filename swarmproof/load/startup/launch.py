@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from swarmproof.load.own_options import is_planned as is_planned  # noqa: PLC0414  (a released name)
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 from swarmproof.targets.runtime.sockets.ports import is_free

@@ -15,8 +15,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.monitoring.progress import recent_rate
 from swarmproof.load.monitoring.run_files import RunFiles
 from swarmproof.load.observing.user_errors import user_errors
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.web.live_charts import LiveCharts
 from swarmproof.records.examples.logs import EXAMPLE_LOGS_JSONL
 from swarmproof.records.examples.stored import EXAMPLES_JSONL, PRIVATE_EXAMPLES, Example, ExampleReader

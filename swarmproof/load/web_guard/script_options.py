@@ -69,8 +69,6 @@ _FORMATS: Final[dict[str, _Format]] = {
 }
 #: Locust reads its environment's copies of these.
 _IN_ENVIRONMENT: Final = ("reset_stats", "stop_timeout")
-#: The form of 0.1.0 had these, so a request that was copied from it sends them empty.
-_ONLY_EMPTY: Final = ("performance_report", "token_file")
 
 
 class ScriptOptions:
@@ -80,7 +78,7 @@ class ScriptOptions:
         self._environment = environment
         self._options = options = environment.parsed_options
         self._run_dir = own_name(options, "run_dir")
-        names = (*_FORMATS, self._run_dir, *(own_name(options, name) for name in _ONLY_EMPTY))
+        names = (*_FORMATS, self._run_dir)
         self.names = frozenset(name for name in names if hasattr(options, name))
         self._fixed = {self._run_dir} if own_option(options, "run_dir") else set()
         if is_planned(options):  # the supervisor's deadlines and its reading of the exit code depend on these
@@ -112,10 +110,8 @@ class ScriptOptions:
         if name == self._run_dir:
             parse = _subdirectory
             expected = "a relative path below the working directory, without hidden folders"
-        elif name in _FORMATS:
-            parse, expected = _FORMATS[name]
         else:
-            raise Refused(f"{name} names a file; give it on the command line")
+            parse, expected = _FORMATS[name]
         try:
             return parse(text)
         except ValueError, KeyError, OverflowError:

@@ -147,18 +147,6 @@ def read_event_fields(run: RunDirectory) -> Iterator[tuple[Any, ...]]:
     return chain.from_iterable(map(partial(_read_file, run), paths, offsets_ns))
 
 
-def names_in(events: Iterable[RecordedEvent]) -> dict[str, list[str]]:
-    """By model, what its events are about: every queue, set, ... or key of a transaction."""
-    names: dict[str, set[str]] = {}
-    for event in events:
-        about = names.setdefault(event.model, set())
-        if event.key is not None:
-            about.add(event.key)
-        elif event.what == TRANSACTION:
-            about.update(step[1] for step in event.value)
-    return {model: sorted(about) for model, about in names.items()}
-
-
 def invoked_workloads(path: Path) -> Iterator[tuple[str, int]]:
     """Yield the workload of each event in one file, with the number of bytes read so far. Errors: HistoryError."""
     of_subject: dict[int, str] = {}

@@ -137,11 +137,8 @@ def _gap_from_json(workers: Any) -> list[str]:
     return workers
 
 
-def from_json(line: Any, *, exact: bool = True) -> Operation:
-    """One operation from a parsed line of the export format. Errors: ValueError with one sentence.
-
-    `exact` has no effect; earlier releases accepted it.
-    """
+def from_json(line: Any) -> Operation:
+    """One operation from a parsed line of the export format. Errors: ValueError with one sentence."""
     if not isinstance(line, dict):
         raise ValueError("a line must be one JSON object")
     op, status = line.get("op"), line.get("status")

@@ -7,7 +7,6 @@ Each count is a ZigZag LEB128 number, and -N replaces N empty buckets.
 import base64
 import struct
 import zlib
-from collections.abc import Iterator
 
 import numpy as np
 
@@ -17,7 +16,6 @@ from swarmproof.records.measurements.histogram import (
     SIGNIFICANT_DIGITS,
     Histogram,
     Ints,
-    bucket_indices,
 )
 
 _COMPRESSED_COOKIE = 0x1C849314
@@ -25,10 +23,6 @@ _COOKIE = 0x1C849313
 _COOKIE_AND_LENGTH = struct.Struct(">II")
 #: The rest of the header: an index offset, the precision, the range, and a factor for floating-point values.
 _LAYOUT = struct.pack(">IIQQd", 0, SIGNIFICANT_DIGITS, LOWEST_US, HIGHEST_US, 1.0)
-_BUCKETS = int(bucket_indices(np.array([HIGHEST_US]))[0]) + 1
-#: A number has up to eight bytes of seven bits. A ninth has the remaining eight bits, and no continuation flag.
-_LAST_SHIFT = 56
-_MAX_BYTES = _COOKIE_AND_LENGTH.size + len(_LAYOUT) + 9 * _BUCKETS
 #: With fewer used buckets, a loop is faster than numpy's calls.
 _MANY_BUCKETS = 64
 
@@ -70,43 +64,3 @@ def _pack_many(indices: Ints, counts: Ints) -> bytes:
         rest = words >> flag
         words += (rest + np.sign(rest)) << flag  # moves the rest up by one bit, and sets the flag if there is any
     return words.tobytes().translate(None, b"\0")
-
-
-def decode(text: str) -> dict[int, int]:
-    """Return the count of each used bucket. Raises ValueError for damage, or for a range or precision unlike ours."""
-    stream = zlib.decompressobj()
-    try:
-        plain = stream.decompress(_body(base64.b64decode(text), _COMPRESSED_COOKIE), _MAX_BYTES)
-    except zlib.error as error:
-        raise ValueError(f"the histogram is damaged: {error}") from None
-    if not stream.eof:
-        raise ValueError("the histogram is truncated or too long")
-    counts, index = {}, 0
-    for number in _numbers(_body(plain, _COOKIE, _LAYOUT)):
-        if number > 0:
-            if index >= _BUCKETS:
-                raise ValueError("the histogram has a value outside its range")
-            counts[index] = number
-        index += max(1, -number)
-    return counts
-
-
-def _body(data: bytes, cookie: int, layout: bytes = b"") -> bytes:
-    body = data[_COOKIE_AND_LENGTH.size + len(layout) :]
-    if not data.startswith(_COOKIE_AND_LENGTH.pack(cookie, len(body)) + layout):
-        raise ValueError("the histogram has an unexpected version, length, range or precision")
-    return body
-
-
-def _numbers(packed: bytes) -> Iterator[int]:
-    number = shift = 0
-    for byte in packed:
-        if byte > 0x7F and shift < _LAST_SHIFT:
-            number |= (byte & 0x7F) << shift
-            shift += 7
-        else:
-            number |= byte << shift
-            yield (number >> 1) ^ -(number & 1)
-            number = shift = 0
-    if shift:
-        raise ValueError("the histogram's last count is truncated")

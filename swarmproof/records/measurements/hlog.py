@@ -5,47 +5,16 @@ spaces as underscores, service times under ``service/<name>``. Times count from 
 """
 
 import heapq
-from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
-import numpy as np
-
-from swarmproof.records.measurements.hdr_encoding import decode, encode
-from swarmproof.records.measurements.histogram import (
-    HIGHEST_US,
-    LOWEST_US,
-    SIGNIFICANT_DIGITS,
-    Histogram,
-    highest_equivalent_us,
-    lowest_equivalent_us,
-)
+from swarmproof.records.measurements.hdr_encoding import encode
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.plain_text import printable
 from swarmproof.records.steps import advance
 
 _SERVICE_PREFIX = "service/"
 _WRITING = "writing latency.hlog"
-
-
-def new_hdr_histogram() -> Any:
-    """Return an empty histogram of the optional library hdrhistogram, with our range and precision."""
-    try:
-        from hdrh.histogram import HdrHistogram
-    except ModuleNotFoundError:
-        raise ModuleNotFoundError("this conversion needs a library: pip install hdrhistogram", name="hdrh") from None
-    return HdrHistogram(LOWEST_US, HIGHEST_US, SIGNIFICANT_DIGITS)
-
-
-def to_hdr(histogram: Histogram) -> Any:
-    """The library's histogram of the same counts."""
-    result = new_hdr_histogram()
-    if len(histogram.indices):
-        np.frombuffer(result.counts, dtype=np.uint64)[histogram.indices] = histogram.counts
-        result.min_value, result.max_value = lowest_equivalent_us(histogram.indices[[0, -1]]).tolist()
-        result.total_count = histogram.total
-    return result
 
 
 def tag_of(operation: str, kind: str) -> str:
@@ -98,30 +67,3 @@ def lines(store: LatencyStore) -> Iterator[str]:
         advance(_WRITING, (second - seconds[0]) / (seconds[-1] + 1 - seconds[0]))
         yield line
     advance(_WRITING, 1.0)
-
-
-def read_hlog(path: Path) -> dict[str, Histogram]:
-    """Tag -> histogram of the whole log. Errors: ValueError for a line that is not of the format."""
-    merged: dict[str, Counter[int]] = defaultdict(Counter)
-    for tag, payload in _intervals(path):
-        merged[tag].update(decode(payload))
-    return {tag: _from_buckets(counts) for tag, counts in merged.items()}
-
-
-def _intervals(path: Path) -> Iterator[tuple[str, str]]:
-    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
-        if not line or line[0] in '#"':
-            continue
-        fields = line.split(",")
-        tag = fields.pop(0).removeprefix("Tag=") if fields[0].startswith("Tag=") else ""
-        if len(fields) != 4:
-            raise ValueError(f"{path}:{number}: not an interval of a histogram log")
-        yield tag, fields[3]
-
-
-def _from_buckets(buckets: Counter[int]) -> Histogram:
-    if not buckets:
-        return Histogram()
-    indices, counts = np.array(sorted(buckets.items()), dtype=np.int64).T
-    values = highest_equivalent_us(indices)
-    return Histogram(indices, counts, int(lowest_equivalent_us(indices)[0]), int(values[-1]), int(values @ counts))

@@ -10,7 +10,6 @@ from swarmproof.core.redaction import redact_data
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.deploys import Deploy
 from swarmproof.records.run.fault_traits import (
-    BUILT_IN,
     FaultKind,
     FaultTraits,
     FaultWording,
@@ -45,8 +44,6 @@ SPIKE_TARGET: Final = "load"
 DELIVERED: Final = "delivered"
 #: Another: by how much it was to multiply the load.
 SPIKE_FACTOR: Final = "factor"
-#: A released name. Ask a record for `ends_nodes` instead.
-DEADLY: Final = frozenset(name for name, kind in BUILT_IN.items() if kind.traits.is_deadly)
 #: The fields that a line has only if they are set.
 _OPTIONAL: Final = ("deploy", "is_scheduled_load", "declared_traits", "declared_wording", "heal_began_ns", "is_mark")
 

@@ -1,9 +1,7 @@
-"""How the results of `@invariant` functions are stored in run.json."""
+"""The outcomes of `@invariant` functions, as run.json stores them."""
 
 from typing import Final
 
-#: The key of a list of {"name", "outcome", "message"}, and the possible outcomes.
-INVARIANTS: Final = "invariants"
 #: A message says why other instances of the application were not checked.
 HELD: Final = "held"
 VIOLATED: Final = "violated"

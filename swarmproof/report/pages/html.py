@@ -75,10 +75,6 @@ def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
     return path
 
 
-def render_html(contents: Contents) -> str:
-    return "".join(_parts(contents))
-
-
 def _parts(contents: Contents) -> list[str]:
     """Return the page in parts. Inside the template, plotly.js would be copied five times."""
     before, place, after = _without_plotly(contents).partition(_PLOTLY_PLACE)

@@ -37,13 +37,6 @@ def names_with_total(store: LatencyStore) -> list[str | None]:
     return [*names, None] if len(names) > 1 else [*names]
 
 
-def latency_tables(store: LatencyStore) -> dict[str, list[list[str]]]:
-    """The rows for response time and for service time, by title. Empty if nothing was recorded."""
-    names = names_with_total(store)
-    titles = {RESPONSE: "Response time: from when the request was due", SERVICE: "Service time: from when it was sent"}
-    return {title: [cells(store.summary(name, kind)) for name in names] for kind, title in titles.items() if names}
-
-
 def percentile_table(
     store: LatencyStore, names: Sequence[str | None], kind: str = RESPONSE
 ) -> tuple[list[str], list[list[str]]]:

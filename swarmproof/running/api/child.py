@@ -65,7 +65,7 @@ def _run(request: dict[str, Any], reply: Callable[..., None]) -> None:
     import_supervisor()
     from swarmproof.running.api.execution import PLAN_ERRORS, run_in_process
     from swarmproof.running.api.options import command_line
-    from swarmproof.running.run import LoadRefused
+    from swarmproof.running.request import LoadRefused
 
     plan, options = request["plan"], request["options"]
     # The report shows these arguments as the command that repeats the run.

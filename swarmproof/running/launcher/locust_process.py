@@ -48,7 +48,7 @@ from swarmproof.records.run_directory import PROGRESS_JSONL, RunDirectory
 from swarmproof.records.storage.appending import describe_stopped, stopped_in
 from swarmproof.running.launcher.last_words import TRACEBACK_LINES, end_of_traceback, last_words, why_not_loaded
 from swarmproof.running.launcher.remote_workers import RemoteJob, RemoteWorker
-from swarmproof.running.launcher.scenarios import SCENARIOS_PACKAGE, find_scenario, is_built_in, scenario_names
+from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.launcher.spare import SpareFirst, discard_spare
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.runtime.guard import Guard
@@ -57,8 +57,6 @@ from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.process import ChildProcess
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE, without_password
-
-__all__ = ["SCENARIOS_PACKAGE", "Load", "LocustFleet", "find_scenario", "is_built_in", "scenario_names"]
 
 WORKERS_WITHIN_S = 60  # Locust imports in 1-2 s; N workers on two loaded cores take a while
 # SIGTERM lets Locust stop its users, write the last reports and the tables.
@@ -70,7 +68,6 @@ _OWN_REFUSAL_WITHIN_S: Final = 2.0
 LOCUST_EXITS = (0, 1)
 # Beside Locust's log: the report of `settings.Settings`.
 SETTINGS_NAME = "settings.json"
-SEVERAL_VALUES: Final = frozenset({"tags", "exclude_tags"})  # a released name
 _SWITCHES: Final = ("--master", "--csv-full-history", "--headful")
 _NOT_FOR_THE_READER: Final = (
     "--csv",

@@ -35,9 +35,6 @@ FAULT_OPTIONS: Final = (
 NOMINAL_RUN_TIME_S: Final = 25.0
 _SHARE: Final = re.compile(r"\s*([0-9]{1,2}(?:\.[0-9]{1,6})?)\s*%\s*")
 
-# A released name.
-Text = Annotated[str, BeforeValidator(lambda value: str(value) if type(value) in (int, float) else value)]
-
 
 class _Relative(NamedTuple):
     """A time that is a share of the run time, and the fault's length as it was written."""
@@ -125,7 +122,7 @@ class FaultTable(BaseModel):
         for key, value in table.items():
             if key not in RESERVED and not (value is None and key in FAULT_OPTIONS):
                 _check_option(table.get("kind"), key, value)
-        # For a command, `target` is only a label. Released options stay attributes, and keys of run.json.
+        # For a command, `target` is only a label. Each of `FAULT_OPTIONS` is a key of run.json.
         label = {"target": "system"} if table.get("kind") == COMMAND else {}
         label |= {"target": SPIKE_TARGET} if table.get("kind") == SPIKE else {}
         return {**dict.fromkeys(FAULT_OPTIONS), **label, **table}

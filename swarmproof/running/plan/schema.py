@@ -317,10 +317,6 @@ class Plan(BaseModel):
         for fault in self.fault:
             aims.check(fault)
 
-    def kinds_hit_by(self, fault: FaultTable) -> set[str]:
-        """The kinds of the targets that a fault selects."""
-        return {table.kind for table in self.services.aims.hit_by(fault)}
-
     def targets_with_links(self) -> list[TargetTable]:
         """All targets, with `links` enabled where a fault needs them."""
         return self.services.aims.with_links(self.fault)

@@ -5,7 +5,6 @@ from typing import Final
 
 from swarmproof.running.api.result import CheckResult
 
-LIVENESS: Final = "liveness"
 #: Nearly every other violation also breaks these, so they identify a bug only if nothing else does.
 _GENERAL: Final = ("linearizability", "sequential")
 #: Keys of a check's evidence that count different violations.

@@ -14,8 +14,9 @@ from signal import Signals
 from typing import Any, Final
 
 from swarmproof.systems.compose.engine import Engine, EngineError
-from swarmproof.targets.base import CONNECT_TIMEOUT_S, LOOPBACK
+from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.runtime.node import Child, Delivery, Usage
+from swarmproof.targets.runtime.sockets.loopback import CONNECT_TIMEOUT_S
 
 #: These forward every signal to their child.
 _INITS: Final = ("docker-init", "tini", "tini-static", "dumb-init", "catatonit")

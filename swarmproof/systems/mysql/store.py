@@ -7,13 +7,11 @@ lost connection does then.
 from typing import Any, Final
 
 from swarmproof.systems.mysql.roles import ignoring
-from swarmproof.systems.mysql.tables import COLUMNS, DATABASE, MySqlTables
+from swarmproof.systems.mysql.tables import DATABASE, MySqlTables
 from swarmproof.systems.mysql.transactions import LOST_TO_ANOTHER
-from swarmproof.systems.mysql.url import CONNECT_WITHIN_S, PARAMETERS, unopened_connection
-from swarmproof.targets.stores.accounts import TABLE, NotCommitted, TableTaken
+from swarmproof.systems.mysql.url import PARAMETERS, unopened_connection
+from swarmproof.targets.stores.accounts import NotCommitted
 from swarmproof.targets.stores.store import Node, NotDone
-
-__all__ = ["COLUMNS", "CONNECT_WITHIN_S", "DATABASE", "TABLE", "MySqlStore", "TableTaken"]
 
 _DUPLICATE_KEY: Final = 1062
 # Errors of operation after which the transaction surely is rolled back. Others may come while it commits.

@@ -14,16 +14,12 @@ from typing import Any, ClassVar, Final
 
 from swarmproof.systems.nats.buckets import BUCKET, Buckets, bucket_name, is_ours, limit_warnings
 from swarmproof.systems.nats.connection import (
-    CONNECT_WITHIN_S,
     PARAMETERS,
-    USUAL_TIMEOUT_S,
     NatsSession,
     connect_options,
 )
 from swarmproof.targets.stores.answering import Withheld
 from swarmproof.targets.stores.store import RUN_KEY_SUFFIX, Node, Preflight, Standing, Store
-
-__all__ = ["BUCKET", "CONNECT_WITHIN_S", "MOST_ATTEMPTS", "USUAL_TIMEOUT_S", "NatsStore", "TooManyWriters"]
 
 # One of the writers that meet at a key succeeds each time.
 MOST_ATTEMPTS: Final = 200

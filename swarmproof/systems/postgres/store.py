@@ -6,12 +6,10 @@ outcome is open: a lost connection, a server that ends, and a warning that the w
 
 from typing import Any, ClassVar, Final
 
-from swarmproof.systems.postgres.tables import COLUMNS, PostgresTables
-from swarmproof.systems.postgres.url import LEAST_CONNECT_TIMEOUT_S, check_parameters, connect_arguments
-from swarmproof.targets.stores.accounts import TABLE, NotCommitted, TableTaken
+from swarmproof.systems.postgres.tables import PostgresTables
+from swarmproof.systems.postgres.url import check_parameters, connect_arguments
+from swarmproof.targets.stores.accounts import TABLE, NotCommitted
 from swarmproof.targets.stores.store import Node, Standing
-
-__all__ = ["COLUMNS", "LEAST_CONNECT_TIMEOUT_S", "TABLE", "NotReplicated", "PostgresStore", "TableTaken"]
 
 WARNING: Final = "01000"  # its SQLSTATE
 # statement_completion_unknown, and connection exceptions such as transaction_resolution_unknown (08007). Distributed

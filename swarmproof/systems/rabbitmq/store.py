@@ -11,8 +11,6 @@ from typing import Any, ClassVar, Final
 from swarmproof.systems.rabbitmq.registry import NO_DEAD_LETTERS, PERSISTENT, PREFIX, REGISTRY, UNUSED_MS, Registry
 from swarmproof.targets.stores.store import Node, Preflight, Store
 
-__all__ = ["ACCOUNT", "CONNECT_WITHIN_S", "PERSISTENT", "PREFIX", "UNUSED_MS", "RabbitMqStore"]
-
 ACCOUNT: Final = "guest"
 CONNECT_WITHIN_S: Final = 2.0
 _NO_REQUEST: Final = (0, 0)

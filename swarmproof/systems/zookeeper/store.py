@@ -18,17 +18,12 @@ from urllib.parse import quote
 
 from swarmproof.records.steps import tracked
 from swarmproof.systems.zookeeper.connection import (
-    ANSWER_BYTES,
-    CONNECT_WITHIN_S,
-    SESSION_S,
     close_session,
     open_session,
     server_status,
 )
 from swarmproof.targets.stores.answering import Withheld
 from swarmproof.targets.stores.store import Node, Preflight, Standing, Store
-
-__all__ = ["ANSWER_BYTES", "CONNECT_WITHIN_S", "ROOT", "SESSION_S", "ZooKeeperStore", "standing_of"]
 
 ROOT: Final = "/swarmproof"
 # The data of a root that we created begins with it.

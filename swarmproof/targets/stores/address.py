@@ -11,10 +11,9 @@ What stands for a user, a password or a database is percent-encoded where it has
 import re
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 from urllib.parse import quote, unquote
 
-from swarmproof.core.redaction import redact_data
 from swarmproof.protocols.host import BadHost, Host, parse_addresses
 from swarmproof.targets.stores.schemes import default_port, resolve_scheme, scheme_of
 from swarmproof.targets.stores.store import Node
@@ -166,11 +165,6 @@ def _with_secrets(text: str, hidden: str) -> str:
 def without_login(text: str) -> str:
     """A host for an error message: nothing of what stands before the last @."""
     return _LOGIN.sub(f"{HIDDEN}@", text)
-
-
-def without_passwords(value: Any) -> Any:
-    """The released name of `swarmproof.core.redaction.redact_data`."""
-    return redact_data(value)
 
 
 def without_password(text: str) -> tuple[str, str]:

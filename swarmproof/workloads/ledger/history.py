@@ -235,14 +235,13 @@ class LedgerHistory:
     within_s: float | None = None
     follows: str | None = None
     read: FinalRead | None = None
-    #: Why the final read cannot be used, as one text; "" if it can.
-    problem: str = ""
     #: The changes, the deletions and what was passed to `saw`.
     steps: Steps = field(default_factory=Steps)
     reads_may_be_stale: bool = False
     #: The statuses that its `refused` lists.
     refused_statuses: list[int] = field(default_factory=list)
     resource: Narrowed | None = None
+    #: Why the final read cannot be used; None if it can.
     read_problem: ReadProblem | None = None
     #: What the reader reported about it.
     problem_detail: Message | None = None
@@ -255,13 +254,10 @@ class LedgerHistory:
         text = str(detail or "")
         next_step = next(filter(text.endswith, self.next_steps), "")
         self.read_problem, self.problem_detail = problem, Message.from_record(text, next_step) if text else None
-        self.problem = problem.describe(self.problem_detail).text
 
     def why_unreadable(self) -> Message | None:
-        """Return `problem` with its advice in a separate field."""
-        if self.read_problem:
-            return self.read_problem.describe(self.problem_detail)
-        return Message(self.problem) if self.problem else None
+        """Describe `read_problem`, with its advice in a separate field."""
+        return self.read_problem.describe(self.problem_detail) if self.read_problem else None
 
 
 def ledgers_in(events: Iterable[Event]) -> dict[str, LedgerHistory]:

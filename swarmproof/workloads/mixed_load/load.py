@@ -82,9 +82,7 @@ class MixedLoad:
         endpoints |= {role: self._prefixed(as_endpoint(role, value, path)) for role, value in given.items() if value}
         path, create, listing = self._prefix + path, self._prefixed(as_endpoint("create", create)), None
         if isinstance(more.get("list"), str | Endpoint):
-            listing = as_endpoint("list", more["list"])
-            if not listing.path.startswith(f"{self._prefix}/"):  # up to 0.2.0, it had to have the prefix
-                listing = more["list"] = self._prefixed(listing)
+            listing = more["list"] = self._prefixed(as_endpoint("list", more["list"]))
         routes = Routes(path, create, id, listing=listing, **endpoints)
         if fields and update is None:
             raise ValueError(f'{path}: fields= needs update="PATCH" or update="PUT"')

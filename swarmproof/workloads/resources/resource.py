@@ -93,8 +93,7 @@ class Resource:
             self.name = _default_name(path) if name is None else name
             checked = as_fields(fields)
             reasons = _unchecked(unchecked, checked)
-            # Up to 0.2.0, `new api` wrote methods among the fields.
-            methods = {method: reasons.pop(method) for method in sorted(reasons.keys() & WRITING)} | _unsent(unsent)
+            methods = _unsent(unsent)
             _check_ignored(ignored, [*reasons, *(field.name for field in checked)])
             if not isinstance(races, bool):
                 raise TypeError("races= is True or False")

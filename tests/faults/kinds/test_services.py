@@ -12,13 +12,13 @@ import pytest
 
 from swarmproof.faults.kinds.children import workers_among
 from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, parse_fault
+from swarmproof.faults.selection import candidates
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.schema import Plan, parse_plan
 from swarmproof.running.supervisor import Supervisor
-from swarmproof.targets.base import member_named
 from swarmproof.targets.runtime.node import Child
 from tests.support.components import require
 
@@ -169,7 +169,7 @@ def test_workers_are_found_below_a_shell() -> None:
 def ping(supervisor: Supervisor, name: str, timeout_s: float) -> bool:
     """Whether Redis answers at the address that this process, or the load, was given."""
     targets = supervisor.targets
-    address = targets[0].address if name == "load" else member_named(targets, name).process.command[-1]
+    address = targets[0].address if name == "load" else candidates(targets, name)[0].process.command[-1]
     with socket.create_connection(("127.0.0.1", int(address.rpartition(":")[2]))) as connection:
         connection.sendall(b"PING\r\n")
         connection.settimeout(timeout_s)

@@ -24,8 +24,8 @@ from swarmproof.report.changes.sentences import most_slowed
 from swarmproof.report.changes.subjects import Kind
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.summary import summary_of
+from tests.report.made import render_html
 
 S = 10**9
 ZERO, LENGTH_S, FAULT = 1000 * S, 45, (15.4, 27.4)

@@ -73,7 +73,7 @@ def main() -> int:
     children = Children(options.jobs, time.monotonic() + 60 * options.minutes)
     paths = sorted(map(str, Path("swarmproof").rglob("*.py")))
     rules = Rules(root, [root / path for path in paths if RULES.search(path) and not OTHERS.search(path)])
-    sys.meta_path.insert(sys.meta_path.index(PathFinder), rules)  # after the hook that adds released aliases
+    sys.meta_path.insert(sys.meta_path.index(PathFinder), rules)
     clauses = [clause for clause in rules.clauses if any(part in clause.path for part in options.files or [""])]
     if not clauses:
         sys.exit(f"no file of the rules matches {options.files}")

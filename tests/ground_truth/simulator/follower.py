@@ -98,7 +98,7 @@ class FollowingLedger:
         """Of the ledger's records, it has only what the check of the backlog reads."""
         case = self._world.case()
         how = Reading(delays=self.delays, allowed_s=self._within_s, delay_problem=self._meter.problem)
-        ledgers = {FOLLOWER: SimpleNamespace(read=SimpleNamespace(how=how), problem="")}
+        ledgers = {FOLLOWER: SimpleNamespace(read=SimpleNamespace(how=how), read_problem=None)}
         case.events = replace(case.events, packed=ledgers, packed_workload=LEDGER)
         return case
 

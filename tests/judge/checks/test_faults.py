@@ -6,11 +6,12 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge import UNKNOWN, VALID, judge
-from swarmproof.records.run.faults import DEADLY
+from swarmproof.records.run.fault_traits import BUILT_IN
 from tests.judge.synthetic import MS, fault, simulate, write_run
 
 START_NS = 10**12
 KILL_S = 4.0
+DEADLY = {name for name, kind in BUILT_IN.items() if kind.traits.is_deadly}
 
 
 def test_every_deadly_kind_is_one_of_the_engine_and_no_kill_is_forgotten() -> None:

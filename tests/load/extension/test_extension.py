@@ -15,7 +15,6 @@ from pathlib import Path
 import pytest
 
 from swarmproof.records.histories.operations import read_operations
-from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.measurements.latency import LatencyStore, clock_of_run
 from swarmproof.records.measurements.violations import read_violations
 from swarmproof.records.merging.merged_file import MergedLatency
@@ -23,6 +22,7 @@ from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RUN_JSON, RunDirectory
 from swarmproof.report.numbers import count
 from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.records.measurements.hlog_reading import read_hlog
 from tests.support.processes import ROOT
 from tests.support.real_runs import RealRun, real_run
 

@@ -8,10 +8,10 @@ import pytest
 
 from swarmproof.load.measuring.histograms import Results
 from swarmproof.records.measurements.histogram import GrowingHistogram
-from swarmproof.records.measurements.hlog import read_hlog
 from swarmproof.records.measurements.latency import LatencyLog, LatencyRecorder
 from swarmproof.records.measurements.latency_recorder import Second
 from swarmproof.records.run_directory import LATENCY_HLOG, REQUESTS_CSV, REQUESTS_JSON, RunDirectory
+from tests.records.measurements.hlog_reading import read_hlog
 
 S = 1_000_000_000
 SECONDS = 300

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from locust import task
 from locust.env import Environment
 
-from swarmproof.users.framed import Reply
+from swarmproof.protocols.calls.messages import Reply
 from tests.users.line_scenario import LineCodec, LineUser
 
 RAISES = os.environ["RAISES"]

@@ -7,13 +7,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from swarmproof.records.measurements.hdr_encoding import decode
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
-from swarmproof.records.measurements.hlog import new_hdr_histogram, read_hlog, tag_of, to_hdr, write_hlog
+from swarmproof.records.measurements.hlog import tag_of, write_hlog
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
+from tests.records.measurements.hlog_reading import decode, new_hdr_histogram, read_hlog
 from tests.support.components import missing, require_hdrhistogram
 
 require_hdrhistogram()
@@ -90,14 +88,6 @@ def recorded_one_by_one(histogram: Histogram) -> HdrHistogram:
     for value, count in zip(lowest_equivalent_us(histogram.indices), histogram.counts, strict=True):
         assert result.record_value(int(value), int(count))
     return result
-
-
-@given(st.lists(st.integers(min_value=0, max_value=HIGHEST_US * 2), max_size=200))
-def test_counts_that_are_copied_are_those_that_the_library_would_have(values: list[int]) -> None:
-    histogram = Histogram.of(np.array(values, dtype=np.int64))
-    ours, theirs = to_hdr(histogram), recorded_one_by_one(histogram)
-    assert (ours.min_value, ours.max_value, ours.total_count) == (theirs.min_value, theirs.max_value, len(values))
-    assert ours.encode() == theirs.encode()
 
 
 def test_the_log_has_one_line_for_each_second_operation_and_kind(store: LatencyStore, log: Path) -> None:

@@ -20,7 +20,7 @@ from swarmproof.records.measurements.histogram import (
     lowest_equivalent_us,
     merge,
 )
-from swarmproof.records.measurements.hlog import new_hdr_histogram, read_hlog, to_hdr, write_hlog
+from swarmproof.records.measurements.hlog import write_hlog
 from swarmproof.records.measurements.latency import (
     CANCELLED,
     FAILED,
@@ -33,6 +33,7 @@ from swarmproof.records.measurements.latency import (
     read_deltas,
 )
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from tests.records.measurements.hlog_reading import new_hdr_histogram, read_hlog
 from tests.support.components import require_hdrhistogram
 
 MS = 1_000_000
@@ -211,12 +212,6 @@ def test_the_histogram_log_keeps_every_count(tmp_path: Path) -> None:
     write_hlog(store, path, 1_700_000_000.0)
     assert read_hlog(path)["kv_append"].counts.tolist() == store.histogram("kv append").counts.tolist()
     assert set(read_hlog(path)) == {"kv_append", "service/kv_append"}
-
-
-def test_the_librarys_histogram_of_ours_has_the_same_counts() -> None:
-    require_hdrhistogram()
-    histogram = Histogram.of(np.array([1, 1, 5000, 70_000_000]))
-    assert to_hdr(histogram).get_total_count() == 4
 
 
 def test_the_csv_has_a_row_for_each_operation_and_kind_of_time(tmp_path: Path) -> None:

@@ -23,10 +23,10 @@ from swarmproof.report.elections import measuring
 from swarmproof.report.elections.periods import Until
 from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_lines, election_table
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.text.console import render_report
 from swarmproof.report.text.printer import Printer
 from tests.judge.synthetic import MS, S, fault
+from tests.report.made import render_html
 
 START = time.monotonic_ns()
 LOAD_S = 20

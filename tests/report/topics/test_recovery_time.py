@@ -18,12 +18,12 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery
 from tests.ground_truth.simulator.sketch import Sketch
 from tests.ground_truth.simulator.world import checked
+from tests.report.made import render_html
 from tests.report.test_summary import passed
 
 pytestmark = pytest.mark.usefixtures("without_details")

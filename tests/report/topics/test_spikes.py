@@ -6,7 +6,8 @@ import pytest
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.kinds import OPEN_SLOWDOWN, UNSERVED_USERS
-from swarmproof.judge.verdict import Ruling, Verdict
+from swarmproof.judge.observations.rulings import Ruling
+from swarmproof.judge.verdict import Verdict
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.report.pages.run_timeline import run_timeline
 from swarmproof.report.topics.recovery import raised_medians_text

@@ -11,9 +11,9 @@ from swarmproof.judge import judge
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.run.phases import BASELINE, WARM_UP, phases_between
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.pages.html import render_html
 from swarmproof.report.pages.run_timeline import run_timeline
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
+from tests.report.made import render_html
 from tests.support.browser import chromium
 
 #: 2026-01-31 23:59:55.25 UTC

@@ -106,7 +106,7 @@ def test_a_script_keeps_its_own_option_called_repeat(tmp_path):
     with (tmp_path / "app/locustfile.py").open("a") as file:
         file.write("from locust import events\n")
         file.write('events.init_command_line_parser.add_listener(lambda parser: parser.add_argument("--repeat"))\n')
-    assert swarmproof("run", plan, "--repeat", "often", "--dry-run", directory=tmp_path).returncode == 0
+    assert swarmproof("run", plan, "-o", "repeat=often", "--dry-run", directory=tmp_path).returncode == 0
 
 
 @pytest.mark.extended

@@ -21,11 +21,11 @@ from swarmproof.records.run.resources import (
 )
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.report.pages.html import render_html
 from swarmproof.running.watch.log_index import EDGE_LINES, MAX_LINE_CHARS, LogIndex
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Usage
 from swarmproof.targets.runtime.process import ChildProcess
+from tests.report.made import render_html
 from tests.support.processes import wait_until
 
 SECOND = 1_000_000_000

@@ -18,11 +18,11 @@ from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FO
 from swarmproof.protocols.kv import KvRequest as Ask
 from swarmproof.systems.mysql.galera import GaleraTarget
 from swarmproof.systems.mysql.galera_node import GaleraMember
-from swarmproof.systems.mysql.store import TABLE, MySqlStore, TableTaken
+from swarmproof.systems.mysql.store import MySqlStore
 from swarmproof.systems.mysql.transactions import LOCKED, READ_WRITE
 from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
-from swarmproof.targets.stores.accounts import ACCOUNTS, BALANCE
+from swarmproof.targets.stores.accounts import ACCOUNTS, BALANCE, TABLE, TableTaken
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.store import Node, NotDone
 from tests.support.components import require_galera

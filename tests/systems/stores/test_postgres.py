@@ -13,10 +13,11 @@ from hypothesis import strategies as st
 from swarmproof.protocols.kv import APPEND, CAS, CAS_FAILED, DELETE, GET, NOT_FOUND, NOT_LEADER, OK, PUT, UNKNOWN
 from swarmproof.protocols.kv import KvRequest as Ask
 from swarmproof.systems.postgres.node import PostgresMember
-from swarmproof.systems.postgres.store import TABLE, PostgresStore, TableTaken
+from swarmproof.systems.postgres.store import PostgresStore
 from swarmproof.systems.postgres.target import PostgresTarget
 from swarmproof.targets.base import Context
 from swarmproof.targets.runtime.guard import Guard
+from swarmproof.targets.stores.accounts import TABLE, TableTaken
 from swarmproof.targets.stores.answering import answer
 from swarmproof.targets.stores.store import Node, NotDone
 from tests.support.components import require_postgres

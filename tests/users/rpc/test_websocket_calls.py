@@ -87,20 +87,13 @@ def test_reconnects_and_readers_log_in(server):
 
 
 @on_websocket
-def test_a_released_subclass_keeps_its_hooks_and_names(server):
-    class Renaming(WebSocketRpcClient):
-        def _encode(self, request_id, request):
-            _, params = request
-            return super()._encode(request_id, type(request)("number", params))
-
+def test_a_task_may_be_called_check(server):
     class User(WebSocketRpcUser):
-        client_class = Renaming
-
         def check(self):
             raise AssertionError("this is a task, not a hook")
 
     with in_process(User, server.url, dialect="jsonrpc") as (user, _):
-        assert user.client.call("old name", [2], expect=2) == 2
+        assert user.client.call("number", [2], expect=2) == 2
     assert server.connections == [["number"]]
 
 

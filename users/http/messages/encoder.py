@@ -13,13 +13,10 @@ from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import BadUrl
 from swarmproof.users.http.ids import end_of_head, remember, url_tag
 from swarmproof.users.http.messages.bodies import (
-    BYTES,
-    FORM,
     JSON,
     MULTIPART,
     NO_BODY,
     NO_DEFAULTS,
-    TEXT,
     Body,
     Defaults,
     body_of,
@@ -38,13 +35,10 @@ from swarmproof.users.http.messages.request_headers import (
 from swarmproof.users.http.messages.urls import NO_SCHEME, Address, Base, is_absolute, is_plain_target, locate
 
 __all__ = [
-    "BYTES",
-    "FORM",
     "JSON",
     "MAX_TEMPLATES",
     "NO_BODY",
     "NO_DEFAULTS",
-    "TEXT",
     "USER_AGENT",
     "Body",
     "Defaults",

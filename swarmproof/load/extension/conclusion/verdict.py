@@ -17,8 +17,7 @@ from swarmproof.load.extension.conclusion.claims import needs_verdict
 from swarmproof.load.extension.conclusion.locust_exit import locust_exit
 from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
 from swarmproof.load.observing.script_exit import exit_status
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.records.marks import live_marks
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, process_exit_code

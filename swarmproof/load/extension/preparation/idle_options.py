@@ -14,8 +14,7 @@ from swarmproof.load.extension.processes.attached import EXTENSION
 from swarmproof.load.locust_adapter.environment.parts import available_classes, options_of
 from swarmproof.load.locust_adapter.tags import unknown_tags
 from swarmproof.load.locust_adapter.task_lists import why_task_hides_method
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.startup.selector_check import why_selector_is_unmatched
 from swarmproof.load.startup.settings import ERROR_PREFIX
 from swarmproof.load.startup.target_options import why_options_misfit

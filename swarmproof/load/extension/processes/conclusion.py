@@ -12,7 +12,7 @@ from swarmproof.load.extension.conclusion.verdict import Verdicts
 from swarmproof.load.extension.output.invocation import store_invocation
 from swarmproof.load.final_reading import FinalReadPhase, begin_final_reads
 from swarmproof.load.observing.script_exit import exit_status, script_exit
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.step_progress import publishing

@@ -39,10 +39,9 @@ from swarmproof.load.locust_adapter.run_time import RunTimer, end_test, handle_s
 from swarmproof.load.locust_adapter.runners import master_of
 from swarmproof.load.measuring.generator_health import Health
 from swarmproof.load.monitoring.metrics_options import are_metrics_wanted
-from swarmproof.load.own_options import own_name, own_option
+from swarmproof.load.own_options import is_planned, own_name, own_option
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup import labels, thresholds, tolerances
-from swarmproof.load.startup.launch import is_planned
 from swarmproof.load.startup.run_directory import RunHome, mark
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta, LatencyStore

@@ -24,8 +24,7 @@ from swarmproof.load.measuring.histograms import Results
 from swarmproof.load.measuring.littles_law import LittlesLaw, applies
 from swarmproof.load.measuring.user_records import Loading
 from swarmproof.load.monitoring.progress import progress_line
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.startup.profiles import profile_of
 from swarmproof.records.breakdown.split import SplitWriter
 from swarmproof.records.clock import read_clock

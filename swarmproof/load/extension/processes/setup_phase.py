@@ -27,10 +27,9 @@ from swarmproof.load.locust_adapter.run_time import RunTimer
 from swarmproof.load.locust_adapter.runners import note_unhandled_exception
 from swarmproof.load.observing.listener_errors import listener_errors
 from swarmproof.load.observing.script_exceptions import place_of
-from swarmproof.load.own_options import own_option
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.setups.registry import SETUPS, SetupCall, SetupError
 from swarmproof.load.setups.sharing import ValueSender
-from swarmproof.load.startup.launch import is_planned
 from swarmproof.load.startup.script_output import announce_setup
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.run_info import read_run_info, update_load_info

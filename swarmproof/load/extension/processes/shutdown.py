@@ -10,6 +10,7 @@ from gevent.event import Event
 from locust.env import Environment
 from locust.runners import STATE_RUNNING, STATE_SPAWNING
 
+from swarmproof.core.redaction import redact_data
 from swarmproof.load.extension.conclusion.verdict import stream_of
 from swarmproof.load.extension.processes.conclusion import Conclusion
 from swarmproof.load.extension.processes.run_records import RunRecords
@@ -19,7 +20,6 @@ from swarmproof.load.observing.background_errors import background_errors
 from swarmproof.load.observing.pending_checks import PendingChecks
 from swarmproof.load.observing.script_exit import script_exit
 from swarmproof.targets.runtime.ending import handling
-from swarmproof.targets.stores.address import without_passwords
 lazy from swarmproof.load.extension.conclusion.summary import print_summary
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -103,7 +103,7 @@ class Shutdown:
             logger.error("%s", advice)
         total = self._environment.stats.total
         if total.num_requests == total.num_failures > 0 and (hosts := loopback_targets.hosts_of(self._environment)):
-            logger.warning("every request to %s failed; is that the right host?", without_passwords(" ".join(hosts)))
+            logger.warning("every request to %s failed; is that the right host?", redact_data(" ".join(hosts)))
         if self._conclusion.verdicts.is_due:
             self._conclusion.verdicts.print_report()
         elif records.run and prints_summary:

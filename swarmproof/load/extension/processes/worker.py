@@ -30,8 +30,7 @@ from swarmproof.load.locust_adapter.users import set_port
 from swarmproof.load.measuring.generator_health import ProcessHealth
 from swarmproof.load.measuring.user_records import Loading
 from swarmproof.load.observing.script_exit import exit_status, script_exit
-from swarmproof.load.own_options import own_option
-from swarmproof.load.startup.launch import is_planned
+from swarmproof.load.own_options import is_planned, own_option
 from swarmproof.load.startup.run_directory import is_same_directory
 from swarmproof.records.clock import clock_name
 from swarmproof.records.measurements.latency import Delta

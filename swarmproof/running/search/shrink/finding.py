@@ -37,8 +37,6 @@ class InvalidRun:
     faults: tuple[FaultSpec, ...]
     run_time_s: float
     suspect: int | None
-    #: Not used any more; a released field.
-    recovery_s: float = 0.0
 
 
 def read_finding(path: Path, plan_file: Path | None) -> InvalidRun:

@@ -91,10 +91,8 @@ class Agent:
                 return server.delivery_of(Signals(request["number"])).value
             case "kill_child":
                 return server.kill_child(int(request["pid"]))
-            case "pause" | "resume" | "is_stopped_by_kernel" | "family" as command:
+            case "pause" | "resume" | "is_stopped_by_kernel" | "family" | "usage" as command:
                 return getattr(server, command)()
-            case "usage":  # the supervisor may be of an earlier release, which knows no `demand`
-                return (usage := server.usage()) and usage[:-1]
             case unknown:
                 raise ControlError(f"there is no command {unknown!r}")
 

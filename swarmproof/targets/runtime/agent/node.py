@@ -9,6 +9,7 @@ from pathlib import Path
 from signal import Signals
 from typing import IO, Any, Final
 
+from swarmproof.records.run.resources import CpuDemand
 from swarmproof.targets.runtime.agent.folder import AgentFolder, read_secret
 from swarmproof.targets.runtime.control import ControlError, Reply, ask
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
@@ -108,7 +109,10 @@ class AgentNode:
     def usage(self) -> Usage | None:
         if self.pid is None:
             return Usage()
-        return Usage(*found) if (found := self._call("usage", _USAGE_WITHIN_S)) else None
+        if not (found := self._call("usage", _USAGE_WITHIN_S)):
+            return None
+        usage = Usage(*found)
+        return usage._replace(demand=usage.demand and CpuDemand(*usage.demand))
 
     def describe_end(self) -> str:
         return self._end if self._exited.is_set() else "has not ended"

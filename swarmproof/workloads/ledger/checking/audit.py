@@ -88,7 +88,7 @@ class Audit:
                 f"the reader failed its initial check, and swarmproof had split a folder: {asked.split_folders[0]}",
                 f"mount the outer folder in both services; otherwise: {detail}",
             )
-        if asked.lost_workers and not ledger.problem and any(step.kind != SAW for step in self.steps):
+        if asked.lost_workers and not ledger.read_problem and any(step.kind != SAW for step in self.steps):
             return Message(
                 f"the records lack the last writes of {plural(len(asked.lost_workers), 'worker')}, which may be edits",
                 NEEDS_ALL_WORKERS,

@@ -2,8 +2,7 @@
 
 from pathlib import Path
 
-from swarmproof.records.workloads import WorkloadSpec
-from swarmproof.targets.stores.systems import DATA, Scheme, System
+from swarmproof.plugins import DATA, Scheme, System, WorkloadSpec
 
 SYSTEM = System(
     "notebook_plugin.system:Notebook",

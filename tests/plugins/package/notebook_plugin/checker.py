@@ -1,7 +1,6 @@
 from dataclasses import replace
 
-from swarmproof.judge.checker import Checker
-from swarmproof.judge.data.loss_counts import FinalReads, Losses, last_acknowledged
+from swarmproof.plugins import Checker, FinalReads, Losses, last_acknowledged
 
 
 class NotesChecker(Checker):

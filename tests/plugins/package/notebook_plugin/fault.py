@@ -1,5 +1,5 @@
 from swarmproof.faults.fault import Fault
-from swarmproof.faults.options import Option
+from swarmproof.plugins import Option
 
 NOTES = Option("notes", int, example="3", default="1", help="How many notes are deleted.")
 

@@ -1,8 +1,7 @@
 import sys
 from xmlrpc.client import ServerProxy
 
-from swarmproof.stores.store import Store
-from swarmproof.targets.simple_cluster import SimpleCluster
+from swarmproof.plugins import SimpleCluster, Store
 
 
 class Notebook(SimpleCluster):

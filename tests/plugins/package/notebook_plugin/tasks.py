@@ -1,7 +1,6 @@
 from typing import ClassVar
 
-from swarmproof.users.store.workloads.base import Workload
-from swarmproof.users.store.workloads.final_reads import read_at_all_nodes
+from swarmproof.plugins import Workload, read_at_all_nodes
 
 
 class Notes(Workload):

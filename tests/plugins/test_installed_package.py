@@ -1,4 +1,4 @@
-"""A plugin that predates `swarmproof.plugins` still adds its system, fault, workload and plan."""
+"""An installed plugin adds its system, workload and plan, and a fault with the full interface of `faults.fault`."""
 
 import shutil
 import subprocess
