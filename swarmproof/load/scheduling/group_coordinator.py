@@ -211,6 +211,9 @@ class GroupCoordinator:
         weights = {worker: weight for worker in (*self._heard, *self._silent) if (weight := self._weight(worker))}
         if not (weights or self.group.is_common) and self._leave_ns:
             weights = dict.fromkeys(self._staying()[:1], 1)  # it gets the first seat that a leaving worker frees
+        if not weights and self.group.is_common:
+            # The last workers that had users go on counting what nobody starts, as a single process does.
+            weights = {worker: self._weights[worker] for worker in self._staying() if worker in self._weights}
         if self._periods and weights == self._weights and self._kept <= self._silent:
             return
         if self._periods and len(weights) != len(self._weights):
@@ -219,7 +222,7 @@ class GroupCoordinator:
         kept = {worker: self._positions.get(worker, []) for worker in self._kept}
         reachable = {worker: weight for worker, weight in weights.items() if worker not in kept}
         self._positions = deal_positions(self._cycle, reachable, kept)
-        # Requests are due while all workers are gone, but not after all users have ended.
+        # Requests are due while all workers are gone, but not if the remaining ones have neither users nor a share.
         had_users = self._is_alone or any(status.has_users for status in self.statuses.values())
         from_ns = max(0, now_ns + MESSAGE_NS) if self._periods else 0
         self._periods.append((from_ns, had_users or self.group.rate_counts != REQUESTS))

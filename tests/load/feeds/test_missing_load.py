@@ -63,3 +63,15 @@ def test_capacity_does_not_take_the_feed_for_the_limit_of_the_server(tmp_path: P
     beyond = [step for step in steps if step["users"] > 2 * ACCOUNTS]
     assert beyond, result.console
     assert all(step["outcome"] == "unknown" and "accounts.csv" in step["reason"] for step in beyond), beyond
+
+
+@pytest.mark.parametrize("workers", [0, 2])
+def test_workers_count_the_tasks_that_no_user_is_left_for(tmp_path: Path, server: Logins, workers: int) -> None:
+    body = "def on_start(self): pass\ntasks = {lambda user: user.client.get(f'/use/{accounts.next()['user']}/0'): 1000}"
+    script = write_script(tmp_path, body, head=ONCE)
+    arguments = "-H", server.url, "--users=2", "--rate=10", "-t", "5s", f"--workers={workers}"
+    result = real_run(tmp_path, script, *arguments, rate=None)
+    load = read_contents(result.directory).info.load
+    assert (result.returncode, server.counts["use"]) == (EXIT_UNKNOWN, ACCOUNTS), result.console
+    assert (load.issued or 0) + (load.dropped or 0) + (load.unissued or 0) == 50
+    assert remedy_for_feeds(load) in " ".join(result.stdout.split()), result.console

@@ -164,3 +164,15 @@ def test_an_order_is_repeated_after_two_reports_without_it() -> None:
         sent.append([order.seats for order in coordinator.take_orders().values()])
         coordinator.repeat_if_missed("worker")
     assert sent == [[[0]], [], [[0]]]
+
+
+def test_the_last_worker_with_users_keeps_the_arrivals_when_they_have_ended() -> None:
+    (group,) = resolve([DeclaredClass(name="A")], LoadOptions(rate="10")).groups
+    coordinator, shares = GroupCoordinator(group, Schedule(group.rate_stages, "constant")), {}
+    for second, with_users in enumerate((["first", "last"], ["last"], [])):
+        for worker in ("first", "last"):
+            coordinator.note(worker, Status(has_users=worker in with_users, is_ready=True))
+        coordinator.update(2 * second * S, ["first", "last"], ())
+        shares |= {worker: len(order.positions) / order.cycle for worker, order in coordinator.take_orders().items()}
+    assert shares == {"first": 0, "last": 1}
+    assert coordinator.due(8 * S) == 80
