@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.core.text_files import open_text
 from swarmproof.load import options
 from swarmproof.load.calls.answers import Answer
 from swarmproof.load.calls.client import CallClient
@@ -261,6 +262,7 @@ def read_token(path: str) -> str:
     if not path:
         return os.environ.get(TOKEN_VARIABLE, "")
     try:
-        return Path(path).read_text(encoding="utf-8").strip()
-    except (OSError, UnicodeDecodeError) as error:
+        with open_text(Path(path)) as file:
+            return file.read().strip()
+    except OSError as error:
         raise options.OptionMistake(f"--token-file: {path!r} cannot be read ({error})") from None

@@ -51,6 +51,7 @@ from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_liste
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.locust_adapter.membership.departure import forward_sigterm_to_forks
+from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runners import keep_monitor_running
 from swarmproof.load.measuring import busy_poll
 from swarmproof.load.monitoring.memory_forecast import MemoryWatch
@@ -172,6 +173,7 @@ keep_monitor_running()
 wrap_connects()
 escape_surrogates_in_messages()
 update_clock_at_init()
+decode_config_files()
 prepend_listener(events.init, _before_init)
 events.init.add_listener(_on_init)
 redact_locust_output()

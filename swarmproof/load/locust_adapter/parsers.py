@@ -1,8 +1,12 @@
 """Inspects and extends Locust's command line and configuration file parsers."""
 
+import functools
+import io
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any
 
+from swarmproof.core.text_files import NotTextError, open_text
 from swarmproof.load.locust_adapter.patches import Function, around, wrap
 
 
@@ -56,6 +60,32 @@ def after_parser_listeners(listener: Callable[[Any], None]) -> None:
     after_listeners(events.init_command_line_parser, lambda parser, **_: listener(parser))
 
 
+@functools.cache
+def decode_config_files() -> None:
+    """Make Locust read `locust.conf` and the file of `--config` like every other file of a user.
+
+    Plain `locust` reads them once before it imports the locustfile, and itself fails there on what is not UTF-8.
+    """
+    from locust import argument_parser
+
+    @around(argument_parser.LocustArgumentParser, "__init__")
+    def initialize(original: Function, self: Any, *arguments: Any, **named: Any) -> None:
+        original(self, *arguments, **{"config_file_open_func": functools.partial(_open_config, self)} | named)
+
+
+def _open_config(parser: Any, name: str, mode: str = "r") -> Any:
+    if mode != "r":
+        return open(name, mode, encoding="utf-8")
+    try:
+        with open_text(Path(name)) as file:
+            stream = io.StringIO(file.read())
+    except NotTextError as error:
+        parser.error(str(error))
+        raise
+    stream.name = name  # its suffix tells Locust the format
+    return stream
+
+
 def intercept_parsing(
     parse: Callable[..., Any], applies: Callable[[str, str], bool], error: Callable[[str], None]
 ) -> None:
@@ -65,6 +95,8 @@ def intercept_parsing(
     and `error(message)` must end the process.
     """
     from locust import argument_parser
+
+    decode_config_files()
 
     @around(argument_parser.LocustConfigParser, "parse")
     def read_filtered(read: Function, self: Any, stream: Any) -> dict[str, Any]:

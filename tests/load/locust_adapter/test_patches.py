@@ -91,7 +91,7 @@ SOMETIMES = {
     "gevent._socketcommon": "getaddrinfo",
     "locust.user.task.TaskSet": "__init__",
     "locust.main": "load_locustfile setup_logging",
-    "locust.argument_parser.LocustArgumentParser": "error parse_known_args",
+    "locust.argument_parser.LocustArgumentParser": "__init__ error parse_known_args",
     "locust.argument_parser.LocustConfigParser": "parse",
 }
 #: These only save time, and the switch leaves them out.

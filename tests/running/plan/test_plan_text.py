@@ -5,12 +5,10 @@ import os
 from pathlib import Path
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.schema import load_plan
-from swarmproof.running.plan.text import decode_plan
+from swarmproof.running.plan.text import MAX_PLAN_BYTES, read_plan_text
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.tables import with_home
 
@@ -22,6 +20,7 @@ SAVED = {
     "by an old Mac": PLAN.replace("\n", "\r").encode(),
     "by PowerShell": codecs.BOM_UTF16_LE + PLAN.replace("\n", "\r\n").encode("utf-16-le"),
     "big-endian": codecs.BOM_UTF16_BE + PLAN.encode("utf-16-be"),
+    "UTF-32": PLAN.encode("utf-32"),
     "UTF-16 without a mark": PLAN.encode("utf-16-le"),
 }
 
@@ -37,9 +36,9 @@ def test_a_plan_means_the_same_however_it_was_saved(how: str, tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("data", "sentence"),
     [
-        (PLAN.encode("latin-1"), "line 1 is not UTF-8 text; save it as UTF-8"),
-        (b"seed = 1\ntitle = '\x80 5'", "line 2 is not UTF-8 text; save it as UTF-8"),
-        (codecs.BOM_UTF16_LE + b"x", "it begins like UTF-16 and is not UTF-16 text; save it as UTF-8"),
+        (PLAN.encode("latin-1"), "it is not UTF-8 text: save it as UTF-8"),
+        (b"seed = 1\ntitle = '\x80 5'", "it is not UTF-8 text: save it as UTF-8"),
+        (codecs.BOM_UTF16_LE + b"x", "it is not UTF-16 text: save it as UTF-8"),
     ],
 )
 def test_a_plan_in_another_encoding_is_refused_with_the_way_out(data: bytes, sentence: str, tmp_path: Path) -> None:
@@ -50,12 +49,13 @@ def test_a_plan_in_another_encoding_is_refused_with_the_way_out(data: bytes, sen
     assert str(refused.value) == f"cannot read the plan {path}: {sentence}"
 
 
-@given(st.binary(max_size=40))
-def test_any_bytes_are_text_or_an_error_of_decoding(data: bytes) -> None:
-    try:
-        assert "\r" not in decode_plan(data)
-    except UnicodeDecodeError:
-        pass
+def test_the_limit_of_a_plan_counts_bytes(tmp_path: Path) -> None:
+    path, text = tmp_path / "plan.toml", "ü" * (MAX_PLAN_BYTES // 2)
+    path.write_bytes(text.encode())
+    assert read_plan_text(path) == text
+    path.write_bytes(text.encode() + b"#")
+    with pytest.raises(PlanError, match="larger than 256 KiB"):
+        read_plan_text(path)
 
 
 def test_the_home_folder_is_where_a_shell_has_it_and_behind_an_equals_sign(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,7 +19,7 @@ from swarmproof.protocols.websocket import WebSocketServer
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 from swarmproof.users.websocket.headers import parse_headers
 from swarmproof.users.websocket.keepalive import Keepalive, interval_text, parse_interval_s
-from swarmproof.users.websocket.tools import WebSocketToolsUser
+from swarmproof.users.websocket.tools import WebSocketToolsUser, read_token
 from tests.load.in_process import Told, in_process
 from tests.locustfiles.runs import run_locust
 from tests.support.processes import ServerProcess
@@ -281,3 +281,9 @@ def test_a_refused_handshake_is_told_with_its_status() -> None:
     ((name, text),) = told.bad
     assert name == "connect"
     assert text.endswith("websocket handshake refused: HTTP 301 Moved Permanently to wss://shop.example/v2")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_token_is_the_same_however_its_file_was_saved(tmp_path, encoding: str) -> None:
+    (tmp_path / "token").write_text("maple-4471\r\n", encoding)
+    assert read_token(str(tmp_path / "token")) == "maple-4471"
