@@ -208,7 +208,7 @@ SCENES = {
             Step(
                 "locust -f shop.py --headless -u 3 -t 10s --host http://127.0.0.1:8080",
                 "locust -f shop.py --headless -u 3 -r 3 -t 4s --host http://127.0.0.1:8080",
-                ("accounts.csv: 2 rows with user, password", "accounts.csv is used up"),
+                ("accounts.csv: 2 rows below the header", "accounts.csv is used up"),
             ),
         ),
     ),

@@ -34,6 +34,7 @@ from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
+from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runtime.owners import follow_owners
 from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.setups.values import decode, hide_secrets
@@ -47,6 +48,7 @@ __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 guard_web_ui()
 secure_channel()
 update_clock_at_init()
+decode_config_files()
 
 
 class Feed:
@@ -54,7 +56,8 @@ class Feed:
 
     Rows come in file order, or in random order with `shuffle`. With `circle`, the feed starts again after its last row.
     With `returning`, a user that stops gives its rows back after its `on_stop`, and later users get them.
-    `encoding` and `delimiter` override what is detected, and `columns` names the fields of a file without a header.
+    `delimiter` overrides the detected one, and `columns` names the fields of a file without a header. `encoding` names
+    a code page; a file with a byte-order mark is read as that says.
     Feeds with the same file and arguments share their rows.
 
     A relative path is looked up in the working directory, then beside the module that creates the feed. Only the

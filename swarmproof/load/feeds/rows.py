@@ -9,16 +9,16 @@ import tempfile
 from array import array
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TextIO
+from typing import Any, NamedTuple
 
 import orjson
 
 from swarmproof.core.portable import system
-from swarmproof.load.feeds.encodings import open_text, undecodable
 from swarmproof.load.feeds.errors import FeedError
+from swarmproof.load.feeds.files import open_feed
 from swarmproof.load.feeds.json_files import JSON_SUFFIXES, json_rows
 from swarmproof.load.feeds.stray_rows import StrayRows
-from swarmproof.load.feeds.tables import read_table
+from swarmproof.load.feeds.tables import IF_NO_HEADER, Table
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.setups.values import encode
 from swarmproof.load.startup.script_output import announce_warning
@@ -26,9 +26,6 @@ from swarmproof.records.storage.temporary import temporary_file_of
 from swarmproof.records.storage.values import read_json
 
 logger = logging.getLogger(__name__)
-
-# Column names that are told at the start; more would be a line that nobody reads.
-_TOLD_COLUMNS: Final = 8
 
 
 class Format(NamedTuple):
@@ -50,25 +47,17 @@ class Rows:
         self._name = path.name
         end = 0
         try:
-            with open_text(path, given.encoding) as file:
-                for line, data in _objects(file, path, given):
-                    if Rehearsal.journal:
-                        self._lines.append(line)
-                    self._file.write(data)
-                    end += len(data)
-                    self._ends.append(end)
+            for line, data in _objects(path, given):
+                if Rehearsal.journal:
+                    self._lines.append(line)
+                self._file.write(data)
+                end += len(data)
+                self._ends.append(end)
             self._file.flush()
-        except UnicodeError as error:
-            raise undecodable(path, error) from None
         except OSError as error:
             raise FeedError(f"{path}: its rows cannot be kept in {tempfile.gettempdir()}: {error.strerror}") from None
-        if not len(self):
-            raise FeedError(f"{path} has no rows")
-        columns = list(read_json(self._read(0)))
         if Rehearsal.journal:
-            Rehearsal.feed_files[tuple(columns)] = path.name
-        more = ", ..." if len(columns) > _TOLD_COLUMNS else ""
-        logger.info("%s: %d rows with %s%s", path, len(self), ", ".join(columns[:_TOLD_COLUMNS]), more)
+            Rehearsal.feed_files[tuple(read_json(self._read(0)))] = path.name
 
     def __len__(self) -> int:
         return len(self._ends) - 1
@@ -97,14 +86,29 @@ class SetupRows:
         return encode(self._items[place])
 
 
-def _objects(file: TextIO, path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
-    if path.suffix.lower() in JSON_SUFFIXES:
-        yield from json_rows(file, path)
-        return
-    stray = StrayRows()
-    for names, row in read_table(file, str(path), given.delimiter, given.columns):
-        stray.add(row, len(names))
-        cells = dict(zip(names, row.cells, strict=False))
+def _objects(path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
+    """Yield each row with its line. Nothing here shows a column's name: a file's first row may have a password."""
+    count, header = 0, None
+    with open_feed(path, given.encoding) as file:
+        if path.suffix.lower() in JSON_SUFFIXES:
+            rows = json_rows(file, path)
+        else:
+            table = Table(file, str(path), given.delimiter, given.columns)
+            rows, header = _table_objects(table, path), table.header
+        for row in rows:
+            count += 1
+            yield row
+    if not count:
+        raise FeedError(f"{path} has no rows" + (f" below line {header.line}; {IF_NO_HEADER}" if header else ""))
+    below = f" below the header in line {header.line} (without a header, pass `columns`)" if header else ""
+    logger.info("%s: %d rows%s", path, count, below)
+
+
+def _table_objects(table: Table, path: Path) -> Iterator[tuple[int, bytes]]:
+    stray = StrayRows(table.header, table.width)
+    for row in table:
+        stray.add(row)
+        cells = dict(zip(table.names, row.cells, strict=False))
         cells.pop("", None)  # empty columns, and the index
         yield row.line, orjson.dumps(cells)
     for warning in stray.warnings():

@@ -1,21 +1,16 @@
 """JSON objects of a file, however it is laid out: one a line, or in an array, with or without a comma too many."""
 
 import codecs
-import json
-import re
 from collections.abc import Iterator
+from functools import partial
+from itertools import chain
 from typing import Any, BinaryIO, Final
 
-from swarmproof.records.storage.values import MAX_DEPTH, TOO_DEEP, LimitError, check_depth, read_json, read_json_slowly
+from swarmproof.records.storage.json_arrays import CHUNK_CHARS, JsonArray
+from swarmproof.records.storage.values import MAX_DEPTH, TOO_DEEP, LimitError, read_json, read_json_slowly
 
 #: One line may not be longer, unless it is a whole array: a line is one operation, with a value of at most 64 KiB.
 MAX_LINE_BYTES: Final = 1 << 20
-
-#: One entry of an array that is not laid out in lines.
-MAX_ENTRY_CHARS: Final = 1 << 23
-MAX_ARRAY_BYTES: Final = 1 << 28  # the limit of earlier releases, which read an array as a whole
-
-_AFTER_ENTRY: Final = re.compile(r"\s*(?:,\s*|(?=\]))")
 
 
 class JsonMaps:
@@ -82,35 +77,18 @@ class JsonMaps:
 
     def _array(self, start: bytes) -> Iterator[Any]:
         """The entries of an array that begins with `start`, with a bounded part of it in memory."""
-        decode = codecs.getincrementaldecoder("utf-8")().decode
-        parse = json.JSONDecoder().raw_decode
-        text, at, data = decode(start).lstrip()[1:], 0, start
+        chunks = chain([start], iter(partial(self._file.read, CHUNK_CHARS), b""))
+        array = JsonArray(codecs.iterdecode(chunks, "utf-8"), allows_last_comma=True)
         self._line = b""
-        while True:
-            if data and len(text) - at < MAX_ENTRY_CHARS:
-                data = self._file.read(MAX_ENTRY_CHARS)
-                text, at = (text[at:] + decode(data, not data)).lstrip(), 0
-                continue
-            if text.startswith("]", at):
-                break
-            self._entry += 1
-            try:
-                value, end = parse(text, at)
-            except (ValueError, RecursionError) as error:
-                if not isinstance(error, json.JSONDecodeError):
-                    _loads(text[at:].encode())  # names the limit
-                too_long = f", or longer than {MAX_ENTRY_CHARS >> 20} MiB" if data else ""
-                raise ValueError(f"not JSON{too_long}: {str(error).partition(': line')[0]}") from error
-            if text.find("\\u", at, end) >= 0:
-                value = _loads(text[at:end].encode())
-            elif end - at > 2 * MAX_DEPTH and text.count("[", at, end) + text.count("{", at, end) > MAX_DEPTH:
-                check_depth(value)
-            if (after := _AFTER_ENTRY.match(text, end)) is None:
-                raise ValueError("not JSON: neither a comma nor a bracket follows: is the file truncated?")
-            at = after.end()
-            yield value
-        if text[at + 1 :].strip():
-            raise ValueError("not JSON: something follows the array: write one array, or one object a line")
+        try:
+            for value, text in array:
+                self._entry = array.number
+                if "\\u" in text or (len(text) > 2 * MAX_DEPTH and text.count("[") + text.count("{") > MAX_DEPTH):
+                    _loads(text.encode())  # refuses deep nesting and half of a surrogate pair
+                yield value
+        except ValueError:
+            self._entry = array.number
+            raise
         self._entry = 0
 
 

@@ -49,7 +49,11 @@ def integer(digits: str) -> int:
     try:
         return int(digits)
     except ValueError:
-        raise LimitError(f"a number has more than {sys.get_int_max_str_digits()} digits: write it in quotes") from None
+        raise LimitError(too_many_digits()) from None
+
+
+def too_many_digits() -> str:
+    return f"a number has more than {sys.get_int_max_str_digits()} digits: write it in quotes"
 
 
 def check_depth(value: Any) -> None:

@@ -157,10 +157,10 @@ def test_an_array_is_read_in_pieces(form: object, spare: int, end: str) -> None:
     entry = json.dumps({"value": form}, indent=1, ensure_ascii=False)
     text = "[\n" + " , ".join([entry] * 30)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(json_maps, "MAX_ENTRY_CHARS", len(entry) + spare)
+        patch.setattr(json_maps, "CHUNK_CHARS", spare)
         assert list(json_maps.JsonMaps(io.BytesIO((text + end).encode()))) == [{"value": form}] * 30
         for wrong in ("", ",", "][]"):
-            with pytest.raises(ValueError, match="not JSON"):
+            with pytest.raises(ValueError, match=r"incomplete|text follows"):
                 list(json_maps.JsonMaps(io.BytesIO((text + wrong).encode())))
 
 

@@ -26,7 +26,7 @@ ARRAYS = st.lists(st.dictionaries(st.text(max_size=3), VALUES, max_size=3), max_
 
 def read(text: str, chunk_chars: int) -> list[Any]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(json_files, "_CHUNK_CHARS", chunk_chars)
+        patch.setattr(json_files, "CHUNK_CHARS", chunk_chars)
         return [json.loads(data) for _, data in json_files.json_rows(io.StringIO(text), Path("a.json"))]
 
 
@@ -67,7 +67,7 @@ def test_an_array_that_is_cut_anywhere_is_incomplete(tmp_path: Path, is_ascii: b
     data, path = json.dumps(ROWS, indent=1, ensure_ascii=is_ascii).encode(), tmp_path / "cut.json"
     for length in range(1, len(data)):
         path.write_bytes(data[:length])
-        with pytest.raises(FeedError, match="incomplete"):
+        with pytest.raises(FeedError, match=r"incomplete|is not UTF-8"):
             Rows(path, Format())
 
 
@@ -81,6 +81,7 @@ def test_an_array_that_is_cut_anywhere_is_incomplete(tmp_path: Path, is_ascii: b
         ('[{"a": "maple"},\n]', "line 2, column 1: the comma"),
         ('[{"a": 1,\n "b": maple}]', "line 2, column 7: item 1 is not valid"),
         ('[{"maple": NaN}]', "line 1, column 2: item 1 has NaN"),
+        ('[{"a": "maple\\ud83d"}]', "item 1 has .* half of a surrogate pair"),
         ('[{"a": 1}]\n[{"a": "maple"}]', "line 2, column 1: text follows"),
         ('{\n "maple": [\n  {"a": 1}\n ]\n}', "line 1: .* wraps"),
         ('{"maple": [\n  {"a": 1}\n]}', "line 1: .* wraps"),

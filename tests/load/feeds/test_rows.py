@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+import logging
 import os
 import re
 import tracemalloc
@@ -47,7 +48,9 @@ def rows(folder: Path, data: str | bytes, name: str = "accounts.csv", **said: An
         "Accounts;;\n;;\nuser;city;\nJörg;Köln, Süd;\n;;\nann;Oslo;\n;;\n",
         "# exported on Monday\n" + PLAIN,
         PLAIN.replace("ann", "\n,\nann"),
-        f"```csv\n{PLAIN}```\n",
+        'Accounts\n\nuser, city\nJörg, "Köln, Süd"\nann, Oslo\n',
+        "Accounts for the test\n" + PLAIN,
+        "Accounts\n\nuser|city\nJörg|Köln, Süd\nann|Oslo\n",
         'user,,city\nJörg,,"Köln, Süd"\nann,,Oslo\n',
     ],
 )
@@ -58,15 +61,17 @@ def test_a_table_is_read_as_it_is_meant(tmp_path: Path, data: str | bytes) -> No
 @pytest.mark.parametrize(
     ("data", "message"),
     [
-        (PLAIN.encode("cp1252"), r'line 2: byte 0xf6 is not UTF-8.*save it as UTF-8.*encoding="cp1252"'),
-        (b"PK\x03\x04...", "is a workbook or an archive: save it as UTF-8"),
+        (PLAIN.encode("cp1252"), r'accounts.csv is not UTF-8 text: save it as UTF-8.*encoding="cp1252"'),
+        (b"PK\x03\x04\x14\x00\x08\xc3(", "save it as UTF-8.*in a spreadsheet"),
+        ("имя\nann\n".encode("utf-16-le"), "zero bytes.*save it as UTF-8"),
+        (f"```csv\n{PLAIN}```\n", "begins with Markdown"),
         (b"a,b\n1,\x00\x00\n", "zero bytes"),
         ("", "is empty"),
-        ("user,city\n", "has no rows"),
-        ("user,user\n1,2\n", "line 1: two columns are called 'user': rename one"),
-        ("ann@example.com,pw1\nbob@example.com,pw2\n", "line 1: 'ann@example.com'"),
+        ("user,city\n", "has no rows below line 1.*columns="),
+        ("user,user\n1,2\n", "line 1: columns 1 and 2 have the same name"),
+        ("ann@example.com,pw1\nbob@example.com,pw2\n", "line 1: column 1 has a mail address.*columns="),
         ("user,city\nann,Oslo\nbob,Bonn,3\n", r"line 3 has 3 cells, and there are 2 columns.*in quotes.*a title"),
-        ("user,,x\nann,Oslo,1\n", "line 2: the column of 'Oslo' has no name in the header"),
+        ("user,,x\nann,Oslo,1\n", "line 2: column 2 has a value, but no name in the header"),
         (PLAIN + PLAIN, "line 4 repeats the header: delete that line"),
         ('user,city\nann,Oslo\nbob,"Bonn\ncarl,Rom\n', "line 3: a quotation mark is not closed"),
         ("a,b;c\n1,2;3\n", "separated by commas or semicolons: choose one, such as delimiter=','"),
@@ -83,6 +88,9 @@ def test_what_a_file_does_not_tell_can_be_said(tmp_path: Path) -> None:
     assert rows(tmp_path, PLAIN.encode("cp1252"), encoding="cp1252") == ROWS
     assert rows(tmp_path, "a,b;c\n1,2;3\n", "b.csv", delimiter=";") == [{"a,b": "1,2", "c": "3"}]
     assert rows(tmp_path, "ann,1\nbob,2\n", "c.csv", columns=["user", "n"])[1] == {"user": "bob", "n": "2"}
+    assert rows(tmp_path, PLAIN.encode("utf-8-sig"), "mark.csv", encoding="cp1252") == ROWS
+    for number, above in enumerate(("sep=;", "# exported")):
+        assert rows(tmp_path, f"{above}\nann;1\n", f"{number}.csv", columns=["a", "n"]) == [{"a": "ann", "n": "1"}]
     with pytest.raises(FeedError, match="line 1 is a header: leave `columns` out, or delete that line"):
         rows(tmp_path, "user,n\nbob,2\n", "d.csv", columns=["user", "n"])
     with pytest.raises(FeedError, match="unknown encoding 'latin-99'"):
@@ -251,3 +259,54 @@ def test_only_the_secret_columns_of_a_row_are_hidden(tmp_path: Path) -> None:
 def test_a_row_of_units_or_totals_is_kept_with_a_warning(tmp_path: Path, capfd, table: str, lines: list[int]) -> None:
     assert len(rows(tmp_path, "\n".join(["item;weight", *table.split()]))) == len(table.split())
     assert [int(line) for line in re.findall(r"accounts.csv, line (\d+)", capfd.readouterr().out)] == lines
+
+
+@pytest.mark.parametrize("title", ["", "Accounts\n\n"])
+@pytest.mark.parametrize("separator", ",;\t|")
+def test_a_short_row_is_kept_and_named(tmp_path: Path, capfd, title: str, separator: str) -> None:
+    text = title + "user,password,\n# teachers\nann,maple\nbob,\ndi\n".replace(",", separator)
+    found = [tuple(row.values()) for row in rows(tmp_path, text)]
+    assert found == [("# teachers", ""), ("ann", "maple"), ("bob", ""), ("di", "")]
+    (warning,) = capfd.readouterr().out.splitlines()
+    above = title.count("\n")
+    assert f"accounts.csv, line {2 + above} (also {5 + above}) has fewer than 2 cells" in warning
+
+
+def test_many_short_rows_get_one_short_warning(tmp_path: Path, capfd) -> None:
+    assert len(rows(tmp_path, "ann\n" * 2000, columns=["user", "password"])) == 2000
+    (warning,) = capfd.readouterr().out.splitlines()
+    assert "line 1 (also 2, 3, 4, 5 and 1,995 more)" in warning
+
+
+@pytest.mark.parametrize(
+    ("text", "suggests_columns"),
+    [
+        ("ann,maple\nbob,cedar\n", True),
+        ("ann,maple\n", True),
+        ("maple,maple\nbob,cedar\n", True),
+        ("ann@maple.example,x\nbob,cedar\n", True),
+        ("ann,,maple\nbob,cedar,x\n", False),
+        ("ann,maple\nbob,cedar,x\n", False),
+        ("ann,maple\nann,maple\n", False),
+    ],
+)
+def test_no_output_shows_a_first_row_that_is_read_as_the_header(
+    tmp_path: Path, capfd, caplog, text: str, suggests_columns: bool
+) -> None:
+    refusal = ""
+    with caplog.at_level(logging.INFO):
+        try:
+            rows(tmp_path, text)
+        except FeedError as error:
+            refusal = str(error)
+    output = "".join([refusal, caplog.text, *capfd.readouterr()]).replace(str(tmp_path), "")
+    assert "accounts.csv" in output
+    assert "maple" not in output
+    assert "cedar" not in output
+    assert bool(re.search("columns[=`]", output)) is suggests_columns
+
+
+@pytest.mark.parametrize(("first", "count"), [("user1,maple", 1), ("ann,cedar", 1), ("user,password", 0)])
+def test_a_header_that_resembles_the_next_row_gets_a_warning(tmp_path: Path, capfd, first: str, count: int) -> None:
+    assert len(rows(tmp_path, f"{first}\nuser2,cedar\n")) == 1
+    assert len(re.findall("line 1 .*columns=", capfd.readouterr().out)) == count

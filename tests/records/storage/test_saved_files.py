@@ -21,6 +21,7 @@ SAVED = {
     "utf-16 of a Windows shell": LINES.replace("\n", "\r\n").encode("utf-16"),
     "utf-16, big end first, unmarked": LINES.encode("utf-16-be"),
     "utf-16, little end first, unmarked": LINES.encode("utf-16-le"),
+    "utf-32": LINES.encode("utf-32"),
     "gzip": gzip.compress(LINES.encode()),
     "gzip of utf-16": gzip.compress(LINES.encode("utf-16")),
     "array in one line": json.dumps([PUT, GET]).encode(),
@@ -49,7 +50,8 @@ def test_a_history_is_read_however_it_was_saved(tmp_path: Path, how: str) -> Non
         (gzip.compress(LINES.encode())[:-20], "damaged or truncated"),
         (b"\x28\xb5\x2f\xfd1234", "unpack it first: zstd -d history"),
         (b"PK\x03\x04" + bytes(20), "unpack it first: unzip history"),
-        (LINES.encode("utf-16")[:-1], "it is not a text file"),
+        (LINES.encode("utf-16")[:-1], "it is not UTF-16 text: save it as UTF-8"),
+        (LINES.encode("cp1252"), "history: .* save it as UTF-8"),
     ],
 )
 def test_what_cannot_be_read_is_refused_with_the_remedy(tmp_path: Path, data: bytes, why: str) -> None:
