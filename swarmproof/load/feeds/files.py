@@ -42,7 +42,7 @@ def bounded_lines(file: TextIO, name: str) -> Iterator[str]:
     for number, line in enumerate(iter(partial(file.readline, MAX_LINE_CHARS), ""), 1):
         if len(line) == MAX_LINE_CHARS:
             raise FeedError(f"{name}, line {number} is longer than {MAX_LINE_CHARS >> 20} MiB: write one row per line")
-        if "\0" in line:
+        if number <= 2 and "\0" in line:  # a binary file, or UTF-16 whose first bytes do not show it
             raise FeedError(f"{name}, line {number} has zero bytes, so it is not text: save it as UTF-8")
         if not line.isspace():
             last = number

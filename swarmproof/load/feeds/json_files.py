@@ -4,6 +4,7 @@ An array is read item by item, so it may have any length, also on a single line.
 the file, whose rows may be secret.
 """
 
+import re
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -19,6 +20,13 @@ JSON_SUFFIXES: Final = (".jsonl", ".ndjson", ".json")
 
 #: By their first character.
 _OTHER_VALUES: Final = {'"': "a string", "[": "an array", "t": "a boolean", "f": "a boolean", "n": "null"}
+#: What people put into a line, and the parser calls only an unexpected character.
+_NOT_JSON: Final = (
+    (re.compile(r"\A\s*```"), "it is Markdown's ```: delete it"),
+    (re.compile(r"\A\s*(//|/\*|#)"), "it is a comment: delete it"),
+    (re.compile(r"\A\s*\["), "it begins an array: if that holds all rows, name the file .json"),
+    (re.compile(r'":\s*(NaN|-?Infinity)\b'), "it has NaN or an infinite number: replace it"),
+)
 _UNWRAP: Final = "if it wraps the rows, save only their array, as with `jq .KEY FILE`"
 
 
@@ -95,4 +103,5 @@ def _not_a_row(where: str, line: str, why: str) -> FeedError:
         return FeedError(
             f"{rule}, but this object does not end on its line: {_UNWRAP}; if it is a row, use `jq -c . FILE`"
         )
+    why = next((cause for pattern, cause in _NOT_JSON if pattern.search(line)), why)
     return FeedError(f"{rule} ({why})")

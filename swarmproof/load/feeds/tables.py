@@ -13,6 +13,8 @@ from swarmproof.load.feeds.layouts import MAIL_ADDRESS, SEPARATORS, Row, find_la
 MAX_COLUMNS: Final = 16_384
 IF_NO_HEADER: Final = 'if the file has no header, pass columns=["user", ...]'
 
+_NAME_ALL: Final = "name every column in a header of one row"
+
 
 class Table:
     """Yields each row once, with at least a cell for each name. Raises FeedError.
@@ -53,7 +55,7 @@ class Table:
             for place in gaps:
                 is_index = place == 0 and cells[0].isdecimal()  # pandas and R number the rows in an unnamed column
                 if cells[place].strip() and not is_index:
-                    raise self._error(row, f": column {place + 1} has a value, but no name in the header: add one")
+                    raise self._error(row, f": column {place + 1} has a value, but no name: {_NAME_ALL}")
             may_be_header = len(names) > 1 or not (number or header)  # a single cell may equal its name by chance
             if may_be_header and cells[0].strip() == names[0] and list(map(str.strip, cells[: len(names)])) == names:
                 what = "repeats the header:" if header else "is a header: leave `columns` out, or"

@@ -71,7 +71,7 @@ def test_a_table_is_read_as_it_is_meant(tmp_path: Path, data: str | bytes) -> No
         ("user,user\n1,2\n", "line 1: columns 1 and 2 have the same name"),
         ("ann@example.com,pw1\nbob@example.com,pw2\n", "line 1: column 1 has a mail address.*columns="),
         ("user,city\nann,Oslo\nbob,Bonn,3\n", r"line 3 has 3 cells, and there are 2 columns.*in quotes.*a title"),
-        ("user,,x\nann,Oslo,1\n", "line 2: column 2 has a value, but no name in the header"),
+        ("user,,x\nann,Oslo,1\n", "line 2: column 2 has a value, but no name"),
         (PLAIN + PLAIN, "line 4 repeats the header: delete that line"),
         ('user,city\nann,Oslo\nbob,"Bonn\ncarl,Rom\n', "line 3: a quotation mark is not closed"),
         ("a,b;c\n1,2;3\n", "separated by commas or semicolons: choose one, such as delimiter=','"),
@@ -100,6 +100,8 @@ def test_what_a_file_does_not_tell_can_be_said(tmp_path: Path) -> None:
 def test_json_lines_keep_their_types(tmp_path: Path) -> None:
     text = '{"user": "Jörg", "age": 31}\r\n\r\n{"user": "ann", "tags": ["a"]}'
     assert rows(tmp_path, text, "a.jsonl") == [{"user": "Jörg", "age": 31}, {"user": "ann", "tags": ["a"]}]
+    with pytest.raises(FeedError, match=r"begins an array.*\.json"):
+        rows(tmp_path, json.dumps(ROWS, indent=1), "array.jsonl")
     for wrong in ("[1]\n", '{"user":\n"ann"}\n', "user,age\n"):
         with pytest.raises(FeedError, match="line 1: each line must be one JSON object"):
             rows(tmp_path, wrong, f"{len(wrong)}.jsonl")
