@@ -35,7 +35,7 @@ def parse_toml(text: str, where: str) -> dict[str, Any]:
     try:
         values = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        reason = f"{str(error)[:1].lower()}{str(error)[1:]}{_advice_on_quotes(text, error)}"
+        reason = f"{str(error)[:1].lower()}{str(error)[1:]}{_advice_on_line(text, error)}"
         raise PlanError(f"{where} is not TOML: {reason}") from error
     for name, most in MAX_TABLES.items():
         if isinstance(tables := values.get(name), list) and len(tables) > most:
@@ -46,10 +46,14 @@ def parse_toml(text: str, where: str) -> dict[str, Any]:
     return values
 
 
-def _advice_on_quotes(text: str, error: tomllib.TOMLDecodeError) -> str:
-    """For the line of a threshold such as `p99.9` or `p99{GET /}` whose key lacks its quotes."""
+def _advice_on_line(text: str, error: tomllib.TOMLDecodeError) -> str:
+    """Name what tomllib gives only a place for: remains of pasting, and a key such as `p99.9` without its quotes."""
     lines, number = text.rstrip().split("\n"), re.search(r"at line (\d+)", str(error))
     line = lines[min(int(number[1]), len(lines)) - 1] if number else lines[-1]
+    if line.startswith("```"):
+        return "; delete the lines with Markdown's ```"
+    if error.doc.startswith("\N{NO-BREAK SPACE}", error.pos):
+        return "; that is a no-break space: replace it with an ordinary one"
     key = re.match(r"\s*(p\d+\.\d+(?:\{.*\})?|\w+\{.*\})\s*=", line)
     return f'; this key needs quotes: write "{key[1]}" = ...' if key else ""
 

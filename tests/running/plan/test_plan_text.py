@@ -49,6 +49,17 @@ def test_a_plan_in_another_encoding_is_refused_with_the_way_out(data: bytes, sen
     assert str(refused.value) == f"cannot read the plan {path}: {sentence}"
 
 
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [(f"```toml\n{PLAN}```\n", "Markdown"), (PLAN.replace("= ", "=\N{NO-BREAK SPACE}", 1), "no-break space")],
+    ids=["fence", "space"],
+)
+def test_what_pasting_leaves_in_a_plan_is_named(tmp_path: Path, text: str, cause: str) -> None:
+    (path := tmp_path / "plan.toml").write_bytes(text.encode())
+    with pytest.raises(PlanError, match=f"line 1.*{cause}"):
+        load_plan(str(path))
+
+
 def test_the_limit_of_a_plan_counts_bytes(tmp_path: Path) -> None:
     path, text = tmp_path / "plan.toml", "ü" * (MAX_PLAN_BYTES // 2)
     path.write_bytes(text.encode())
