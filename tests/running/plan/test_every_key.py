@@ -191,17 +191,17 @@ def nothing_starts(tmp_path, monkeypatch):
     monkeypatch.setattr(ResolvedPlan, "checked_defines", LocustfileInfo(follows_rate=True))
     for name in ("refuse_without_disks", "refuse_without_clocks"):  # they ask about this machine
         monkeypatch.setattr(building, name, lambda *_: None)
-    monkeypatch.setattr("swarmproof.running.run.supervise", lambda request: stop_with(acted_on(request)))
+    monkeypatch.setattr("swarmproof.commands.plans.supervise", lambda request: stop_with(acted_on(request)))
     monkeypatch.setattr(
-        "swarmproof.running.search.capacity.results.find_capacity",
+        "swarmproof.commands.search.find_capacity",
         lambda base, wishes, settings: stop_with(base.values, read_goal(base, wishes), settings),
     )
     monkeypatch.setattr(
-        "swarmproof.running.search.explore.explorer.Explorer",
+        "swarmproof.commands.search.Explorer",
         lambda series, scope: stop_with(series.base.variant("", [], 1), series.settings, scope),
     )
-    monkeypatch.setattr("swarmproof.running.search.repeat.repeat", lambda base, *others: stop_with(base.values, others))
-    monkeypatch.setattr("swarmproof.running.search.shrink.results.shrink_run", stop_with)
+    monkeypatch.setattr("swarmproof.commands.search.repeat", lambda base, *others: stop_with(base.values, others))
+    monkeypatch.setattr("swarmproof.commands.search.shrink_run", stop_with)
 
 
 def acted_on(request) -> list[Any]:
