@@ -4,6 +4,7 @@ A client that keeps connecting to a dead node whose port lies in the ephemeral r
 own, and is then connected to itself, or holds the port when the node comes back. So target ports are taken below it.
 """
 
+import atexit
 import errno
 import os
 import random
@@ -66,6 +67,12 @@ def _take_name(name: str, keep: Callable[[socket.socket], None]) -> bool:
         return error.errno != errno.EADDRINUSE
     keep(holder)
     return True
+
+
+@atexit.register
+def _release_names() -> None:
+    for holder in (*_claims.values(), *_reserved):
+        holder.close()
 
 
 def _reserve(holder: socket.socket) -> None:
