@@ -1,5 +1,6 @@
 """Linux's stamps of when a socket received its data (SO_TIMESTAMPNS). They are of the wall clock."""
 
+import atexit
 import platform
 import socket
 import sys
@@ -30,4 +31,5 @@ def have_stamps_made() -> socket.socket:
     except OSError:
         wanting.close()
         raise
+    atexit.register(wanting.close)
     return wanting
