@@ -18,7 +18,7 @@ import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from swarmproof.targets.runtime.sockets.ports import free_ports
 
@@ -133,7 +133,7 @@ def measure(transport: str, rows: int, users: int) -> Figures:
         for process in processes:
             process.wait(_TIMEOUT_S)
         files = [folder / f"{role}.json" for role in _ROLES]
-        states = [json.loads(file.read_bytes()) if file.exists() else {} for file in files]
+        states: list[dict[str, Any]] = [json.loads(file.read_bytes()) if file.exists() else {} for file in files]
         if not (all(states) and states[-1].get("is_exact")):
             raise RuntimeError(f"not every row arrived exactly once:\n{(folder / 'log').read_text(encoding='utf-8')}")
     return Figures(states[-1]["rows_per_s"], [state["peak_mib"] for state in states])

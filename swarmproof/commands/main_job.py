@@ -44,7 +44,8 @@ def _supervise() -> None:
     from swarmproof.report.text.printer import Printer
     from swarmproof.running.plan.main_job import Job, adjusted_plan
     from swarmproof.running.plan.schema import parse_plan
-    from swarmproof.running.run import RunRequest, run
+    from swarmproof.running.request import RunRequest
+    from swarmproof.running.run import run
 
     job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
     sys.argv[1:] = redact_data(arguments)  # run.json records them

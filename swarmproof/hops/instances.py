@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import comb, log
-from typing import Final
+from typing import Any, Final
 
 from swarmproof.core.yielding import interruptible
 from swarmproof.hops.figures import Means, total
@@ -235,4 +235,5 @@ def _parts(hop: Hop, figures: HopFigures, uneven: Mapping[str, Division]) -> Ite
         name: getattr(figures, name) - getattr(parts, name) for name in ("calls_per_s", "replies_per_s", "opened_per_s")
     }
     if hop.callee not in uneven and rates["calls_per_s"] > _ROUNDING:
-        yield hop_of("", ""), HopFigures(**{name: max(rate, 0.0) for name, rate in rates.items()})
+        rest: dict[str, Any] = {name: max(rate, 0.0) for name, rate in rates.items()}
+        yield hop_of("", ""), HopFigures(**rest)

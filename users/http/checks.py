@@ -4,13 +4,13 @@ from functools import partial
 from time import monotonic_ns
 from typing import Any, Final
 
+from swarmproof.load.recording.expectations import Wrong
 from swarmproof.load.recording.failures import CheckFailed, RequestFailure
 from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http import expect as expectations
 from swarmproof.users.http.caches import HINT, Sighting, may_be_cached
-from swarmproof.users.http.expect import Wrong
 from swarmproof.users.http.failures import BadStatus
 from swarmproof.users.http.ids import owner, stranger
 from swarmproof.users.http.messages.reader import Answer, example

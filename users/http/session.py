@@ -139,12 +139,13 @@ class FastHttpSession(SessionState):
         is_wanted = LISTENERS and (method not in READING or INTERCEPTORS or OBSERVERS)
         if is_wanted:
             if INTERCEPTORS and not others.pop(_INTERCEPTED, False):
-                given = dict(
+                given: dict[str, Any] = dict(
                     others, method=method, url=url, name=name, data=data, catch_response=catch_response, stream=stream,
                     headers=headers, auth=auth, json=json, allow_redirects=allow_redirects, context=context,
                     params=params, files=files, expect=expect, max_redirects=max_redirects, max_retries=max_retries,
                 )  # fmt: skip
-                return intercept(self, given, partial(_REQUEST, self, **given | {_INTERCEPTED: True}))
+                repeated: dict[str, Any] = given | {_INTERCEPTED: True}
+                return intercept(self, given, partial(_REQUEST, self, **repeated))
             log = OBSERVERS.get(getcurrent()) if OBSERVERS else None
             if log is None and catch_response and (INTERCEPTORS or wants_decision(method, name or url)):
                 log = log_for(method)

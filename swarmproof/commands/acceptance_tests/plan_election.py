@@ -19,7 +19,8 @@ from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.networks import choose_network
 from swarmproof.running.plan.schema import Plan
-from swarmproof.running.run import RunRequest, supervise
+from swarmproof.running.request import RunRequest
+from swarmproof.running.run import supervise
 
 ELECTION_WITHIN_S: Final = 5.0
 #: The load before the kill, and again after the latest permitted election.

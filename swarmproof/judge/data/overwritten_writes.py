@@ -121,4 +121,5 @@ def _replaced_at(part: CasePart) -> Ints:
     rows = np.flatnonzero(_replaces(history) & (lineage.wrote != NONE))
     at = np.full(len(lineage.version_key), -NEVER)
     np.maximum.at(at, lineage.wrote[rows], np.where(history.ret == NEVER, history.call, history.ret)[rows])
-    return np.where(lineage.reads, at[lineage.root[lineage.before]], NEVER)
+    returned: Ints = np.where(lineage.reads, at[lineage.root[lineage.before]], NEVER)
+    return returned

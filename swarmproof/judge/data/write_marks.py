@@ -61,6 +61,6 @@ def marks_of_columns(
             "count": end - start,
         }
         | ({} if first.acknowledged_ns is None else {"acknowledged_s": seconds(first.acknowledged_ns)})
-        | ({"last_at_s": seconds(sent_ns[start:end].max())} if end - start > 1 else {})
+        | ({"last_at_s": seconds(int(sent_ns[start:end].max()))} if end - start > 1 else {})
         for first, (start, end) in zip(map(write_at, starts), pairwise([*starts, len(at_ns)]), strict=True)
     ]

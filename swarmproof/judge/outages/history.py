@@ -70,12 +70,14 @@ class UserHistory:
     @cached_property
     def acknowledged_writes(self) -> Ints:
         """The sorted times at which writes were acknowledged."""
-        return np.sort(self.rows["end"][self.rows["ok"] & self.rows["writes"] & ~self.rows["rejected_cas"]])
+        ends: Ints = self.rows["end"]
+        return np.sort(ends[self.rows["ok"] & self.rows["writes"] & ~self.rows["rejected_cas"]])
 
     @cached_property
     def ends(self) -> Ints:
         """The sorted times at which operations ended."""
-        return self.rows["end"][self._by_end]
+        ends: Ints = self.rows["end"]
+        return ends[self._by_end]
 
     def between(self, begin_ns: int, end_ns: int) -> Rows:
         """Return the operations that ended in this period, in that order."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from swarmproof.judge.foreign.events import Event, mixed
 from swarmproof.judge.transactions.anomalies import (
@@ -54,7 +55,7 @@ class Registers:
     writes: Accesses
     reads: Accesses
     seen: Ints
-    committed: Ints
+    committed: NDArray[np.bool_]
     steps: list[Any]
     anomalies: list[Anomaly] = field(default_factory=list)
     undecidable: str = ""

@@ -443,9 +443,10 @@ class Journal:
             setattr(session, method, noting_message)
 
         def noting_opening() -> bytes:
-            actor.traffic.opening, actor.traffic.greeting = opening(), bytearray()
+            data: bytes = opening()
+            actor.traffic.opening, actor.traffic.greeting = data, bytearray()
             actor.traffic.closing = ""
-            return actor.traffic.opening
+            return data
 
         def noting_data(data: bytes) -> Any:
             self._receiver = actor

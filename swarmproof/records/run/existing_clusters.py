@@ -94,4 +94,5 @@ def read_clusters(run: RunDirectory) -> list[ExistingCluster]:
 
 def _from_json(entry: dict[str, Any]) -> ExistingCluster:
     known = {name: value for name, value in entry.items() if name in ExistingCluster.__annotations__}
-    return ExistingCluster(**known | {"writer": Writer.from_json(entry["writer"])})
+    known["writer"] = Writer.from_json(entry["writer"])
+    return ExistingCluster(**known)

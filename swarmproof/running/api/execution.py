@@ -20,7 +20,8 @@ from swarmproof.running.plan.redacted import check_store_password, doubtful_valu
 from swarmproof.running.plan.replaced_server import replaces_server, without_server
 from swarmproof.running.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.running.plan.toml import dump_toml
-from swarmproof.running.run import RunRequest, supervise
+from swarmproof.running.request import RunRequest
+from swarmproof.running.run import supervise
 from swarmproof.targets.network.proxy.toxics import ToxicMistake
 lazy from swarmproof.running.api.from_records import result
 

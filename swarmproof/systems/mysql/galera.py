@@ -8,7 +8,8 @@ from typing import ClassVar, Final
 
 from swarmproof.systems.mysql.galera_node import ROLE, GaleraMember, Views
 from swarmproof.systems.mysql.galera_programs import INSTALLER, SERVER, MariaDbPrograms, options
-from swarmproof.systems.mysql.store import DATABASE, MySqlStore
+from swarmproof.systems.mysql.store import MySqlStore
+from swarmproof.systems.mysql.tables import DATABASE
 from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.runtime.errors import TargetError, TargetNotReady, TargetNotStarted
 from swarmproof.targets.runtime.sockets.ports import free_ports

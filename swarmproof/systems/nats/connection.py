@@ -81,7 +81,7 @@ class NatsSession:
         node = self._node
         if node.tls is not None and not hasattr(errors, "SecureConnWantedError"):
             raise ConnectionError("this nats-py would fall back to plain text; pip install 'nats-py>=2.17'")
-        options = connect_options(node) | {"connect_timeout": node.timeout_s or CONNECT_WITHIN_S}
+        options: dict[str, Any] = connect_options(node) | {"connect_timeout": node.timeout_s or CONNECT_WITHIN_S}
         try:
             await self.client.connect(
                 f"nats://{format_address(node.host, node.port)}",

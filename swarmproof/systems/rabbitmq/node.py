@@ -11,7 +11,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import Final, NamedTuple
 
-from swarmproof.systems.rabbitmq.store import PREFIX, RabbitMqStore
+from swarmproof.systems.rabbitmq.registry import PREFIX
+from swarmproof.systems.rabbitmq.store import RabbitMqStore
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import CALL_TIMEOUT_S, NodeStatus

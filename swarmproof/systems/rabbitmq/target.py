@@ -12,7 +12,8 @@ from typing import ClassVar, Final
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
 from swarmproof.systems.rabbitmq.node import ANSWERING, Leaderships, RabbitMqMember, erlang_name
-from swarmproof.systems.rabbitmq.store import ACCOUNT, PREFIX
+from swarmproof.systems.rabbitmq.registry import PREFIX
+from swarmproof.systems.rabbitmq.store import ACCOUNT
 from swarmproof.targets.base import LOOPBACK, READY_WITHIN_S, accepts
 from swarmproof.targets.cluster import ClusterMember
 from swarmproof.targets.kv_client import KvUnavailable, NodeConnection

@@ -2,6 +2,7 @@
 
 import mmap
 import threading
+from typing import Any
 
 #: What a command with one thread for each of its tasks takes at least, measured on Linux.
 LEAST_BYTES = 240 * 1024 * 1024
@@ -19,7 +20,8 @@ OUT_OF_MEMORY = (
 
 def check_memory(least_bytes: int = LEAST_BYTES) -> None:
     """Reserve what is needed at least, and give it back untouched: it costs microseconds. Errors: MemoryError."""
-    options = {"flags": mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS} if hasattr(mmap, "MAP_PRIVATE") else {}  # not Windows
+    is_unix = hasattr(mmap, "MAP_PRIVATE")
+    options: dict[str, Any] = {"flags": mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS} if is_unix else {}
     try:
         mmap.mmap(-1, least_bytes, **options).close()
     except OSError as error:

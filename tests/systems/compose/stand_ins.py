@@ -76,5 +76,8 @@ def prometheus_as(name: str) -> str:
 
 
 def python_as(name: str) -> str:
-    """Under a public name. Compiling every locked package would take longer than compiling those that are imported."""
-    return _derive(name, f"FROM {python()}", "ENV PIP_COMPILE=0")
+    """Under a public name. Compiling every locked package would take longer than compiling those that are imported.
+
+    orjson is installed beforehand: the public image can use a wheel of the lock, but this one's glibc may be too old.
+    """
+    return _derive(name, f"FROM {python()}", "ENV PIP_COMPILE=0", "RUN pip install orjson")

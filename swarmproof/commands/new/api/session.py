@@ -123,8 +123,9 @@ class _Http(requests.Session):
     def exchange(self, method: str, url: str, limit_bytes: int, **more: Any) -> Reply:
         """Errors: OSError."""
         deadline_s, content = time.monotonic() + _RESPONSE_WITHIN_S, bytearray()
+        more["allow_redirects"] = False
         try:
-            with self.request(method, url, stream=True, **more | {"allow_redirects": False}) as response:
+            with self.request(method, url, stream=True, **more) as response:
                 while chunk := response.raw.read1(_CHUNK_BYTES, decode_content=True):
                     content += chunk
                     if len(content) > limit_bytes or time.monotonic() > deadline_s:

@@ -56,7 +56,7 @@ class _BeforeDeadline(Observation):
     @classmethod
     def of(cls, observation: Observation) -> Observation:
         text = f"{observation.text}, and the load ended before the recovery deadline"
-        return cls(**asdict(observation) | {"text": text})
+        return cls(**asdict(replace(observation, text=text)))
 
 
 def assess(case: Case) -> Assessment | None:

@@ -104,7 +104,7 @@ def _readings(samples: Samples) -> Iterator[Samples]:
     (first, stop), (earliest, latest) = stage.seconds, stage.widest_seconds
     stretches = [(earliest if one == first else one, latest if end == stop else end) for one, end in samples.stretches]
     limit = replace(samples.limit, stage=replace(stage, seconds=stage.widest_seconds, weights={}))
-    widened = _fields_of(samples) | {"limit": limit, "stretches": stretches}
+    widened: dict[str, Any] = _fields_of(samples) | {"limit": limit, "stretches": stretches}
     for adds_high, adds_low in ((True, False), (False, True), (True, True), (False, False)):
         yield _Reading(**widened, stage=stage, adds_high=adds_high, adds_low=adds_low)
 

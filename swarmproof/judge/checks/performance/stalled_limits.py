@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from enum import Flag, auto
 from functools import cache, cached_property, partial
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
@@ -108,9 +108,10 @@ def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | N
     if limit.statistic.is_unordered:
         delay_s = _most_delay_s(samples, delays)
         return _BestSpread(**shared, delay_s=delay_s) if delay_s else None
+    without_info: dict[str, Any] = shared | {"info": None}
     on_time_in = _on_time(samples) if Delays.LATENESS in delays else None
     if not (Delays.STALLS in delays and (stalls := store.evidence.stalls)):
-        return _BestTimes(**shared | {"info": None}, times_in=on_time_in) if on_time_in else None
+        return _BestTimes(**without_info, times_in=on_time_in) if on_time_in else None
     if limit.statistic.is_ratio:
         timeouts = possible_timeouts(store.viewed if samples.task else store, samples.request)
         raised = store.evidence.raised_calls(CallFailure.TIMEOUT) if samples.raised else {}
@@ -123,7 +124,7 @@ def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | N
     since_s = min((start for start, _ in samples.stretches), default=math.inf) - _LOOK_BACK_S
     recent = stalls.within(since_s, math.inf)
     discount = StallDiscount(store, recent, partial(times_in, samples), samples.stretches, on_time_in)
-    return _BestTimes(**shared | {"info": None}, times_in=discount.times)
+    return _BestTimes(**without_info, times_in=discount.times)
 
 
 def _most_delay_s(samples: Samples, delays: Delays) -> float:

@@ -56,7 +56,8 @@ def why_tasks_may_miss(store: LatencyStore, info: RunInfo, limit: Limit) -> Mess
 
 def _period(seconds: Stretch | None) -> tuple[None, int | None, int | None]:
     """Return the arguments that ask a store about all its operations in a stage, or in the whole run."""
-    return None, *(seconds or (None, None))
+    first, stop = seconds or (None, None)
+    return None, first, stop
 
 
 def _has_ended(selection: Selection) -> bool:

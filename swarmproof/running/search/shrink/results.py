@@ -202,7 +202,7 @@ class _Shrinking:
         wanted = [self._write.absolute()] if self._write is not None and self._series.ending != "running" else []
         files, problems = [], []
         for file in (self._series.folder / SHORT_PLAN, *wanted):
-            values = self._values(case) | {"seed": seed}
+            values: Values = self._values(case) | {"seed": seed}
             if file in wanted and "folder" in values:  # relative, so that it can be committed
                 values["folder"] = os.path.relpath(values["folder"], file.parent.resolve())
             top = {key: values.pop(key) for key in ("title", "seed") if key in values}

@@ -92,7 +92,7 @@ def _built_images(definition: Definition, project: str) -> dict[str, str]:
 
 def _service(definition: Definition, service: Service, number: int, ports: Mapping[int, int]) -> Model:
     given = deepcopy(definition.model["services"][service.name])
-    entry = _without(given, policy.DROPPED) | {"logging": _LOGGING, "pull_policy": "never"}
+    entry: Model = _without(given, policy.DROPPED) | {"logging": _LOGGING, "pull_policy": "never"}
     entry["deploy"] = {"resources": (given.get("deploy") or {}).get("resources", {})}
     entry["depends_on"] = {name: {"condition": STARTED} for name in service.needs}  # `Stack` awaits the conditions
     entry["volumes"] = [_mount(definition, mount) for mount in given.get("volumes", ())]

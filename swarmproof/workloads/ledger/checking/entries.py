@@ -133,7 +133,8 @@ class Entries:
         return map(self.__getitem__, range(len(self)))
 
     def values_at(self, steps: Ints | slice) -> NDArray[Any]:
-        return self._values[self._places[steps]]
+        values: NDArray[Any] = self._values[self._places[steps]]
+        return values
 
     def edits(self, chosen: Bools) -> list[Step]:
         """Return the marked steps, which must not be writes, in the order of the records."""

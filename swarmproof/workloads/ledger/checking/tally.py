@@ -1,7 +1,7 @@
 """Matches a ledger's writes with its final read: how many copies of each write exist."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import dataclass
 from itertools import repeat
 from operator import is_not
@@ -67,7 +67,8 @@ def tally(writes: Writes, outcomes: Ints, read: FinalRead) -> Tally:
     by_ref = Tally(outcomes, _copies(writes.refs, read), np.ones(len(outcomes), np.bool_))
     if read.stored:
         _apply_stored(by_ref, writes, read)
-    if not has_id.any() or (not writes.further_ids and read.counts.keys().isdisjoint(writes.ids)):
+    found: Set[str | None] = read.counts.keys()
+    if not has_id.any() or (not writes.further_ids and found.isdisjoint(writes.ids)):
         return by_ref
     # A list holds either refs or ids. They can be confused only if the user's refs look like ids.
     by_id = _by_id(writes, outcomes, read, has_id)

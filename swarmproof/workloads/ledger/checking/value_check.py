@@ -140,7 +140,8 @@ class ValueCheck:
         step, name, digest, entry = step[order], name[order], digest[order], entry[order]
 
         def column(of_steps: NDArray[Any], of_final: Any) -> NDArray[Any]:
-            return np.append(of_steps[span], np.asarray(of_final)).take(step, mode="clip")
+            values: NDArray[Any] = np.append(of_steps[span], np.asarray(of_final)).take(step, mode="clip")
+            return values
 
         register, starts = _groups(entry * len(names) + name)
         is_read, is_final = column(self._is_read, True), step >= span.stop - span.start

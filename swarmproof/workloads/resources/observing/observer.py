@@ -287,7 +287,8 @@ class Observer:
 
     def _block(self, kind: type[Write], call: Call, key: str, values: Mapping[str, Any] | None) -> Write:
         writer = self._ledger.writer_for("write", is_edit=True)
-        block = kind(writer, key, (kind, call.method), None if values is None else values_of(values or _NO_FIELD))
+        place: tuple[type, str] = kind, call.method
+        block = kind(writer, key, place, None if values is None else values_of(values or _NO_FIELD))
         block.usual.blocks = WATCHED_BLOCKS  # its client is known
         return block
 
