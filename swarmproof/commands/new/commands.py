@@ -8,6 +8,12 @@ import typer
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.portable import system
+lazy from swarmproof.commands.new import compose
+lazy from swarmproof.commands.new.api.command import Options, write_api
+lazy from swarmproof.commands.new.kubernetes import plan as kubernetes
+lazy from swarmproof.commands.new.kubernetes.workers import write_workers
+lazy from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, write_new, write_plan
+lazy from swarmproof.commands.new.protocol import NewFilesError, write_cluster, write_protocol, write_store
 
 app = typer.Typer(name="new", no_args_is_help=True)
 
@@ -27,8 +33,6 @@ def protocol(name: _Name, directory: _Directory = None) -> None:
 
     Example: `swarmproof new protocol lines`
     """
-    from swarmproof.commands.new.protocol import write_protocol
-
     folder = directory or Path(name)
     _list_files(name, folder, write_protocol(name, folder))
 
@@ -39,8 +43,6 @@ def store(name: _Name, directory: _Directory = None) -> None:
 
     Example: `swarmproof new store orders`
     """
-    from swarmproof.commands.new.protocol import write_store
-
     folder = directory or Path(name)
     _list_files(name, folder, write_store(name, folder))
 
@@ -51,8 +53,6 @@ def cluster(name: _Name = "cluster", directory: _Directory = None) -> None:
 
     Example: `swarmproof new cluster my_raft`
     """
-    from swarmproof.commands.new.protocol import write_cluster
-
     folder = directory or Path(name)
     _list_files(name, folder, write_cluster(name, folder), "only the election: swarmproof election-test plan.toml")
 
@@ -79,9 +79,6 @@ def workers(
 
     Example: `swarmproof new workers`
     """
-    from swarmproof.commands.new.kubernetes.workers import write_workers
-    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE
-
     usual = Path(USUAL_LOCUSTFILE)
     written = write_workers(directory, locustfile or (usual if usual.is_file() else None))
     typer.echo(written.instructions)
@@ -128,9 +125,6 @@ def plan(
 
     Example: `swarmproof new plan locustfile.py --command "python3 server.py --port 8000"`
     """
-    from swarmproof.commands.new.kubernetes import plan as kubernetes
-    from swarmproof.commands.new.plan import USUAL_LOCUSTFILE, write_plan
-
     options = kubernetes.Options(manifests or (), values or (), context or "", enable_helm)
     if draft := kubernetes.draft(locustfile, options, output, has_server=bool(command or host)):
         _write_draft(draft.texts, output, draft.summary, draft.warnings)
@@ -193,8 +187,6 @@ def api(
 
     Example: `swarmproof new api http://127.0.0.1:8000/openapi.json`
     """
-    from swarmproof.commands.new.api.command import Options, write_api
-
     lists = header or (), skip or (), include or (), parameter or ()
     write_api(Options(description, directory, host, command, *lists, is_allowed=yes), _exit_with_error)
 
@@ -205,8 +197,6 @@ def _exit_with_error(message: str) -> NoReturn:
 
 
 def _write_draft(texts: dict[Path, str], output: Path, summary: str, warnings: Sequence[str]) -> None:
-    from swarmproof.commands.new.plan import write_new
-
     for path, text in texts.items():
         write_new(path, text)
         typer.echo(f"{path}: {summary if path == output else 'requests /; add your own requests'}")
@@ -216,9 +206,6 @@ def _write_draft(texts: dict[Path, str], output: Path, summary: str, warnings: S
 
 def _write_compose_plan(given: Path | None, command: str | None, host: str | None, output: Path) -> bool:
     """False if no compose file applies. A locustfile still gets its plan if the one beside it cannot be used."""
-    from swarmproof.commands.new import compose
-    from swarmproof.commands.new.protocol import NewFilesError
-
     file: Path | None
     if given is not None and given.suffix in compose.SUFFIXES:
         if command:

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import urlsplit, urlunsplit
 
+lazy from pydantic import ValidationError
+
 from swarmproof.commands.new.api.description import Description, is_prefix
 from swarmproof.commands.new.api.documents.neighbours import beside_file, beside_url
 from swarmproof.commands.new.api.documents.parsing import parse, text_of_download, text_of_file
@@ -20,6 +22,11 @@ from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.text_files import NotTextError
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES
+lazy from swarmproof.running.plan.variables import with_variables
+lazy from swarmproof.systems.command.config import CommandTable
+lazy from swarmproof.targets.base import Context
+lazy from swarmproof.targets.runtime.ending import undisturbed
+lazy from swarmproof.targets.runtime.guard import Guard
 
 #: Applications that migrate a new database take longer than the usual 30 s.
 _READY_WITHIN: Final = "120s"
@@ -130,13 +137,6 @@ class Application:
         if self.target is None:
             yield
             return
-        from pydantic import ValidationError
-
-        from swarmproof.running.plan.variables import with_variables
-        from swarmproof.systems.command.config import CommandTable
-        from swarmproof.targets.base import Context
-        from swarmproof.targets.runtime.ending import undisturbed
-        from swarmproof.targets.runtime.guard import Guard
 
         text = target_text(self.target)
         try:
