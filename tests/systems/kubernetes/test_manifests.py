@@ -20,7 +20,7 @@ from swarmproof.running.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation, neighbours
 from swarmproof.systems.kubernetes.copying.manifests import tables_in
-from swarmproof.systems.kubernetes.monitoring.usage import read_quantity
+from swarmproof.systems.kubernetes.relay.manifest import enlarged
 from swarmproof.targets.base import FaultUse
 from swarmproof.targets.kubernetes_api import ApiError
 from swarmproof.targets.runtime.errors import TargetError
@@ -263,10 +263,10 @@ def test_a_damaged_manifest_is_refused_or_isolated(tmp_path: Path) -> None:
     check()
 
 
-def test_quantities_have_decimal_and_binary_suffixes() -> None:
-    assert [read_quantity(text) for text in ("250m", "500000000n", "2Ki", "1M", "1e3")] == pytest.approx(
-        [0.25, 0.5, 2048, 1e6, 1000]
-    )
+def test_a_quota_grows_by_the_relays_share_in_any_unit() -> None:
+    size = {"requests": {"cpu": "250m"}, "limits": {"memory": "2Ki"}}
+    quota = {"cpu": "1", "limits.memory": "1M", "pods": 3, "secrets": "1"}
+    assert enlarged(quota, size) == {"cpu": "1250m", "limits.memory": "1002048000m", "pods": "4000m", "secrets": "1"}
 
 
 def variables(**values: str | dict) -> list[dict]:

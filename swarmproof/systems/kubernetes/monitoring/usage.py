@@ -1,11 +1,12 @@
 """The CPU time and memory of pods, from the metrics API or else from the kubelets. Both renew them every 10 to 60 s."""
 
-import re
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
+
+lazy from kubernetes.utils import parse_quantity  # an extra
 
 from swarmproof.systems.kubernetes.member import Slot
 from swarmproof.targets.kubernetes_api import Cluster, Namespace, labels
@@ -15,20 +16,11 @@ from swarmproof.targets.runtime.node import Usage
 _POLL_S: Final = 5.0
 #: A summary covers all pods of its node.
 _MAX_NODES: Final = 20
-_QUANTITY: Final = re.compile(r"([\d.]+(?:[eE][-+]?\d+)?)([numkKMGT]?)(i?)")
-_POWERS: Final = {"n": -3, "u": -2, "m": -1, "": 0, "k": 1, "K": 1, "M": 2, "G": 3, "T": 4}
 
 
 class _Figures(NamedTuple):
     cores: float
     memory_bytes: int
-
-
-def read_quantity(text: str) -> float:
-    """`250m` is 0.25, and `1Ki` is 1024. Errors: ValueError."""
-    if not (found := _QUANTITY.fullmatch(text)):
-        raise ValueError(f"{text!r} is not a quantity")
-    return float(found[1]) * float(1024 if found[3] else 1000) ** _POWERS[found[2]]
 
 
 class Meter:
@@ -89,8 +81,8 @@ class Meter:
     def _from_metrics_api(self) -> Iterator[tuple[str, _Figures]]:
         for pod in self._namespace.list("metrics.k8s.io/v1beta1/pods"):
             own = [one for one in pod["containers"] if not labels.run_of_agent(one["name"])]
-            cores, size = (sum(read_quantity(one["usage"][key]) for one in own) for key in ("cpu", "memory"))
-            yield pod["metadata"]["name"], _Figures(cores, int(size))
+            cores, size = (sum(parse_quantity(one["usage"][key]) for one in own) for key in ("cpu", "memory"))
+            yield pod["metadata"]["name"], _Figures(float(cores), int(size))
 
     def _from_kubelets(self) -> Iterator[tuple[str, _Figures]]:
         pods = [pod for slot in self._slots() if (pod := slot.pod)]

@@ -3,8 +3,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+lazy from kubernetes.utils import parse_quantity  # an extra
+
 from swarmproof.systems.kubernetes.definition import Definition, tcp_ports
-from swarmproof.systems.kubernetes.monitoring.usage import read_quantity
 from swarmproof.targets.kubernetes_api import Object, Permission, labels, registration
 from swarmproof.targets.network.remote_program import PYTHON_FLAGS
 
@@ -116,6 +117,6 @@ def enlarged(quota: Object, size: Object) -> Object:
     share = dict.fromkeys(("pods", "count/pods", "count/jobs.batch"), "1") | size.get("requests", {})
     share |= {f"{section}.{name}": amount for section in size for name, amount in size[section].items()}
     return {
-        key: f"{round((read_quantity(str(amount)) + read_quantity(share[key])) * 1000)}m" if key in share else amount
+        key: f"{round((parse_quantity(amount) + parse_quantity(share[key])) * 1000)}m" if key in share else amount
         for key, amount in quota.items()
     }
