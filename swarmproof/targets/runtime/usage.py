@@ -1,13 +1,17 @@
-"""CPU time, memory and states of all processes below a keeper, read from /proc (see proc(5))."""
+"""CPU time, memory and states of all processes below a keeper.
+
+/proc/PID/stat (see proc(5)) is read directly: psutil gives neither the ignored signals nor the status of a zombie.
+"""
 
 import contextlib
 import os
-import re
 import signal
 import time
 from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
+
+import psutil
 
 from swarmproof.records.run.resources import CpuDemand
 from swarmproof.targets.runtime.cpu_demand import DemandMeter
@@ -18,8 +22,6 @@ from swarmproof.targets.runtime.node import Usage
 SCAN_FRESH_S: Final = 0.2
 #: The kernel walks the page tables to compute PSS. A large node is measured less often, to stay below this CPU share.
 MEMORY_CPU_SHARE: Final = 0.005
-
-_PSS: Final = re.compile(rb"^Pss: +(\d+) kB", re.MULTILINE)
 
 
 class _Times(NamedTuple):
@@ -160,14 +162,12 @@ def _memory_bytes(pids: list[int]) -> int:
     """The sum of proportional set sizes (PSS), in which a page is divided among the processes that share it."""
     total = largest_shared = 0
     for pid in pids:
-        with contextlib.suppress(OSError):
-            if found := _PSS.search(Path(f"/proc/{pid}/smaps_rollup").read_bytes()):
-                total += int(found[1]) * 1024
-                continue
-        # PSS requires permission to trace the process. Without it, assume that all share the same mappings.
-        with contextlib.suppress(OSError, ValueError):
-            pages = Path(f"/proc/{pid}/statm").read_bytes().split()[1:3]
-            resident, shared = (int(number) * os.sysconf("SC_PAGE_SIZE") for number in pages)
-            total += resident - shared
-            largest_shared = max(largest_shared, shared)
+        with contextlib.suppress(psutil.Error):
+            process = psutil.Process(pid)
+            try:
+                total += process.memory_full_info().pss
+            except psutil.AccessDenied:  # PSS requires permission to trace it; assume that all share the same mappings
+                memory = process.memory_info()
+                total += memory.rss - memory.shared
+                largest_shared = max(largest_shared, memory.shared)
     return total + largest_shared
