@@ -31,16 +31,14 @@ class Scenario:
         arguments = [*self.arguments, *(["--bug", bug] if bug else [])]
         load = {"locustfile": self.locustfile, "users": self.users, "run_time": f"{self.run_time_s:g}s"}
         rng = random.Random(f"{seed}/zoo")
-        tables: list[tuple[str, Mapping[str, object]]] = [
-            ("[[target]]", {"kind": self.target, "arguments": arguments}),
-            ("[load]", load | ({"rate": self.rate} if self.rate else {})),
-            ("[load.options]", self.options),
-            ("[thresholds]", self.thresholds),
-            ("[evidence]", self.evidence),
-            *(("[[fault]]", self._fault(text, rng.uniform(0, self.jitter_s))) for text in self.faults),
-        ]
-        top = f'title = "zoo: {bug or "control run"}"\nseed = {seed}\n'
-        return top + "".join(f"\n{header}\n{dump_toml(dict(table))}" for header, table in tables if table)
+        values = {
+            "target": [{"kind": self.target, "arguments": arguments}],
+            "load": _filled(load | {"rate": self.rate, "options": self.options}),
+            "thresholds": self.thresholds,
+            "evidence": self.evidence,
+            "fault": [self._fault(text, rng.uniform(0, self.jitter_s)) for text in self.faults],
+        }
+        return dump_toml({"title": f"zoo: {bug or 'control run'}", "seed": seed} | _filled(values))
 
     @staticmethod
     def _fault(text: str, later_s: float) -> dict[str, object]:
@@ -50,3 +48,7 @@ class Scenario:
         if spec.heal_after_s is not None:
             table["for" if spec.kind == "pause" else "restart_after"] = f"{spec.heal_after_s:g}s"
         return table
+
+
+def _filled(table: Mapping[str, object]) -> dict[str, object]:
+    return {key: value for key, value in table.items() if value}

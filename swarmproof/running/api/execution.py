@@ -115,7 +115,10 @@ def plan_file(name: str | dict[str, Any]) -> Path | None:
 
 def _read_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str]:
     if isinstance(name, dict):
-        text = dump_toml(name)
+        try:
+            text = dump_toml(name)
+        except TypeError as error:
+            raise PlanError(f"plan: {error}; use texts, numbers, booleans, lists and dicts") from None
         try:
             return "plan", parse_plan(text, "plan"), text
         except PlanError as error:  # the caller has never seen this text, so its line numbers would mislead

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from swarmproof.records.workloads import installed
 from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.toml import format_plan, parse_toml
+from swarmproof.running.plan.toml import dump_toml, parse_toml
 from swarmproof.targets.stores.systems import SYSTEMS
 
 BUILT_IN_PACKAGE: Final = "swarmproof.running.plans"
@@ -50,7 +50,7 @@ def demo_text(text: str, faults: list[FaultTable], run_time_s: float | None) -> 
         thresholds.setdefault("recovery", _DEMO_RECOVERY)
     if len(faults) == 1 and faults[0].follows_run_time and faults[0].every is None:
         values["fault"][0] |= _once_more(faults[0].fitted(run_time_s), run_time_s)
-    return format_plan(values)
+    return dump_toml(values)
 
 
 def _once_more(fault: FaultTable, run_time_s: float) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from swarmproof.running.plan.host_options import MULTI_TARGET, host_option_for, 
 from swarmproof.running.plan.redacted import read_values
 from swarmproof.running.plan.schema import Plan, plan_of_values
 from swarmproof.running.plan.text import read_plan_text
-from swarmproof.running.plan.toml import format_plan
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.targets.runtime.agent.folder import has_agent
 
 Values = dict[str, Any]
@@ -103,7 +103,7 @@ def adjusted_plan(job: Job) -> AdjustedPlan:
     values["fault"], warnings = _adjusted_faults(values.get("fault", []), plan, job, left_out)
     if plan.fault and not values["fault"]:
         values["title"] = "The main job: load and a verdict"
-    adjusted = format_plan({key: value for key, value in values.items() if value != []})
+    adjusted = dump_toml({key: value for key, value in values.items() if value != []})
     return AdjustedPlan(adjusted, [*warnings, *_unloaded_targets(plan, servers)])
 
 

@@ -20,7 +20,7 @@ from swarmproof.core.portable.text import relative_path
 from swarmproof.core.redaction import HIDDEN, redact_data
 from swarmproof.running.plan.errors import Place, PlanError
 from swarmproof.running.plan.text import read_plan_text
-from swarmproof.running.plan.toml import dump_toml, format_plan, parse_toml, redact_plan_text
+from swarmproof.running.plan.toml import dump_toml, parse_toml, redact_plan_text
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE
 
 Values = dict[str, Any]
@@ -36,6 +36,8 @@ _PROBE: Final = "qzxprobe"
 _STANDING_ALONE: Final = re.compile(r"""(?:(?<![^\s"'=:>])|(?<=//)|(?<=-p))\*\*\*(?![^\s"'@&;,<)])""")
 _STORE_URL: Final = re.compile(r"(?!https?:|wss?:|grpcs?:)[a-z][a-z0-9+._-]*://")
 _TITLE_OF_A_SEARCH: Final = re.compile(r".+(?:: .+|, shrunk)")
+_STRING: Final = re.compile(r'"(?:\\.|[^"\\\n])*+"?')
+_EARLY_LINE: Final = re.compile(r"""\[\[?\w+\]\]?|[\w"-]+ = [^#']+""")
 _ADVICE: Final = "write each value there, or {env.NAME} to take it from the environment"
 
 
@@ -43,7 +45,7 @@ def format_without_secrets(values: Values, original: Path | None, home: Path | N
     """The text of a variant of the plan in `original`, to which it refers by a path relative to `home`, or absolute."""
     stored: Values = redact_data(values)
     if not (starred := _starred(stored)):
-        return format_plan(stored)
+        return dump_toml(stored)
     before = dict(_leaves(values))
     removed = [place for place, text in starred.items() if text != before.get(place)]
     table: Values = {"keys": list(map(_key, removed))}
@@ -54,7 +56,7 @@ def format_without_secrets(values: Values, original: Path | None, home: Path | N
         and _values_in(original, stored, removed) == {place: before.get(place) for place in removed}
     ):
         table["original"] = relative_path(original.resolve(), home.resolve()) if home else str(original.resolve())
-    return format_plan(stored | {TABLE: table})
+    return dump_toml(stored | {TABLE: table})
 
 
 def text_without_secrets(text: str) -> str:
@@ -69,7 +71,7 @@ def text_without_secrets(text: str) -> str:
         return redacted
     table = stored.get(TABLE, {})
     table = table | {"keys": sorted({*table.get("keys", ()), *map(_key, removed)})}
-    return format_plan(stored | {TABLE: table}) if TABLE in stored else f"{redacted}\n[{TABLE}]\n{dump_toml(table)}"
+    return dump_toml(stored | {TABLE: table}) if TABLE in stored else f"{redacted}\n{dump_toml({TABLE: table})}"
 
 
 def read_values(text: str, where: str, home: Path | None, depth: int = 0) -> Values:
@@ -137,7 +139,18 @@ def _is_from_an_early_search(values: Values, text: str) -> bool:
     """Searches of earlier releases wrote no table. Their plans have a seed, a title and a layout of their own."""
     body = text.partition("\n")[2] if text.startswith("#") else text
     has_title = _TITLE_OF_A_SEARCH.fullmatch(str(values.get("title", "")))
-    return "seed" in values and bool(has_title) and body.strip() == format_plan(values).strip()
+    return "seed" in values and bool(has_title) and _has_early_layout(values, body)
+
+
+def _has_early_layout(values: Values, text: str) -> bool:
+    """No comments, one line for each key, and an empty line and a header before each of the outermost tables."""
+    lengths = [0]
+    for value in values.values():
+        tables = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]
+        lengths[0] += not tables
+        lengths += [1 + len(one) for one in tables]
+    blocks = [block.split("\n") for block in _STRING.sub('""', text).strip().split("\n\n")]
+    return list(map(len, blocks)) == lengths and all(_EARLY_LINE.fullmatch(line) for one in blocks for line in one)
 
 
 def _evidently_removed(values: Values) -> list[Place]:

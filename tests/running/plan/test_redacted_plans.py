@@ -9,10 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from swarmproof import PlanError, run_plan
-from swarmproof.core.redaction import known, redact_data
+from swarmproof.core.redaction import known
 from swarmproof.running.plan.redacted import format_without_secrets, read_values, text_without_secrets
 from swarmproof.running.plan.schema import load_plan, parse_plan
-from swarmproof.running.plan.toml import format_plan
+from swarmproof.running.plan.toml import dump_toml
 from tests.support.leftovers import swarmproof
 
 TARGET = '[[target]]\nkind = "command"\nname = "app"\n'
@@ -22,6 +22,13 @@ PLAN = f"""{TARGET}command = "serve {{port}} --password first-s3cret 'src/***'"
 before = ["seed first-s3cret"]
 env = {{ DB = "postgresql://app:second-s3cret@db/app", BUILD = "a1B2c3D4e5F6g7", HOME_TOKEN = "{{env.PATH}}" }}
 {LOAD}options = {{ api_token = "third-s3cret", password = 123456 }}
+"""
+#: PLAN as the searches of early releases wrote it.
+EARLY = f"""{TARGET}command = "serve {{port}} --password *** 'src/***'"
+before = ["seed ***"]
+env = {{ DB = "postgresql://app:***@db/app", BUILD = "***", HOME_TOKEN = "{{env.PATH}}" }}
+
+{LOAD}options = {{ api_token = "***", password = "***" }}
 """
 KEYS = ("target.1.command", "target.1.before.1", "target.1.env.DB", "target.1.env.BUILD", "load.options.api_token")
 
@@ -81,11 +88,10 @@ def test_values_that_the_user_fills_in_need_no_original():
 @pytest.mark.usefixtures("original")
 @pytest.mark.parametrize("source", ["run.json", "early explore", "early shrink"])
 def test_a_copy_without_an_original_is_refused_with_the_keys(source):
-    values = redact_data(tomllib.loads(PLAN))
     text = {
         "run.json": text_without_secrets(PLAN),
-        "early explore": format_plan(values | {"title": "plan: no fault", "seed": 1}),
-        "early shrink": "# lost writes\n" + format_plan({"title": "plan, shrunk", "seed": 1} | values),
+        "early explore": f'title = "plan: no fault"\nseed = 1\n\n{EARLY}',
+        "early shrink": f'# lost writes\ntitle = "plan, shrunk"\nseed = 1\n\n{EARLY}',
     }[source]
     with pytest.raises(PlanError) as refusal:
         parse_plan(text, "plan")
@@ -140,6 +146,11 @@ def test_run_plan_refuses_it_as_a_dict(tmp_path):
         run_plan(tomllib.loads(f'{LOAD}env.API_TOKEN = "***"'), out=tmp_path)
 
 
+def test_a_dict_with_a_value_that_toml_lacks_is_refused(tmp_path):
+    with pytest.raises(PlanError, match="NoneType"):
+        run_plan({"load": {"locustfile": "envelope", "before": [None]}}, out=tmp_path)
+
+
 @pytest.mark.extended
 def test_a_store_password_may_come_from_the_environment_and_a_doubtful_value_is_named(tmp_path, monkeypatch):
     load = LOAD.replace("envelope", "store_kv")
@@ -164,7 +175,7 @@ _VALUES = st.recursive(
 @given(st.dictionaries(_NAMES, _VALUES, max_size=3))
 def test_any_shape_is_read_or_refused(values):
     try:
-        assert "redacted" not in read_values(format_plan(values), "plan", None)
+        assert "redacted" not in read_values(dump_toml(values), "plan", None)
     except PlanError as error:
         assert str(error).startswith("plan: ")  # noqa: PT017
 

@@ -77,6 +77,8 @@ OVERSIZED = {
     "quoted-dots": "[" + '"a" . ' * 30_000 + "a]",
     "dots-in-tables": "a=" + ("{" + "a." * 30 + "a=") * 30 + "1" + "}" * 30,
     "number": "seed=" + "9" * 100_000,
+    "hexadecimal": "seed=0x" + "f" * 100_000,
+    "many-dots": "".join(f"k{number}{'.a' * 990}=1\n" for number in range(10)),
     "key": f'"{"k" * 200_000}"=1',
     "targets": "target=[" + '{kind="raft"},' * 15_000 + "]\n" + LOAD,
     "duration": LOAD + f'run_time="{"1" * 200_000}x"',

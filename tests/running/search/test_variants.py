@@ -12,7 +12,7 @@ from swarmproof.running.api.execution import open_plan
 from swarmproof.running.plan.built_in import plan_files
 from swarmproof.running.plan.fault_table import FaultTable
 from swarmproof.running.plan.overrides import Overrides
-from swarmproof.running.plan.toml import format_plan
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.search.variants import BasePlan, table_of
 
 TEXT = st.text(st.characters(codec="utf-8"), max_size=8)
@@ -24,7 +24,13 @@ TABLE = st.dictionaries(TEXT, st.integers(-9, 9) | st.booleans() | TEXT | st.lis
     st.dictionaries(st.sampled_from(["title", "load", "target", "fault"]), TEXT | TABLE | st.lists(TABLE, max_size=2))
 )
 def test_a_written_plan_reads_back(values):
-    assert tomllib.loads(format_plan(values)) == values
+    assert tomllib.loads(dump_toml(values)) == values
+
+
+def test_a_fault_can_be_appended_to_a_written_plan():
+    values = {"target": [{"env": {"A": "1"}}, {"kind": "raft"}], "fault": [{"kind": "kill"}], "seed": 1}
+    appended = tomllib.loads(dump_toml(values) + "[[fault]]\nkind = 'pause'")
+    assert appended == values | {"fault": [{"kind": "kill"}, {"kind": "pause"}]}
 
 
 @pytest.mark.sample(4)

@@ -25,6 +25,7 @@ from swarmproof.commands.new.plan import LIMITS, USUAL_LOCUSTFILE
 from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
 from swarmproof.commands.new.run_time import ENDS_BY_ITSELF, LOGIN_WAIT, RAMP, WARM_UP
 from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.running.plan.toml import dump_toml
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.templates import TEXT, UUID
@@ -64,8 +65,7 @@ restart_after = "{restart_after_s}s"
 
 
 def target_text(target: Mapping[str, Any]) -> str:
-    keys = (f"{key} = {toml_text(value) if isinstance(value, str) else value}\n" for key, value in target.items())
-    return f"[[target]]\n{''.join(keys)}\n"
+    return dump_toml({"target": [dict(target)]}) + "\n"
 
 
 def plan_text(origin: str, target: Mapping[str, Any] | None, pace: Pace) -> str:
