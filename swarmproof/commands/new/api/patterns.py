@@ -1,6 +1,6 @@
 """Tests texts against a schema's `pattern`, and makes a text for one.
 
-`re` only parses the pattern. Its matcher backtracks, so a description could keep it busy for ever.
+A pattern may backtrack for ever, so it is matched by `regex`, which has a timeout. Texts follow the parse tree of `re`.
 """
 
 import importlib
@@ -11,8 +11,12 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any, Final
 
-#: Of one match, or of making one text.
-_MAX_STEPS: Final = 20_000
+import regex
+
+#: An ordinary match takes microseconds.
+_MATCH_WITHIN_S: Final = 0.02
+#: Compiling has no timeout, and writes repetitions out, at about 300 bytes an item.
+_MAX_UNROLLED_ITEMS: Final = 5_000
 _CACHED: Final = 4096
 #: How often an open repetition is taken, in the order of trying.
 _REPEATS: Final = (12, 1, 0, 2, 3, 4, 6, 8, 16, 24, 32, 64)
@@ -40,8 +44,10 @@ class _Unsupported(Exception):
 def allows(pattern: str, text: str) -> bool:
     """A pattern that is not understood allows everything: the server will say what it refuses."""
     try:
-        return bool(_Matcher(text).ends(_parse(pattern), set(range(len(text) + 1))))
-    except _Unsupported, RecursionError:
+        if _unrolled_size(_parse(pattern)) > _MAX_UNROLLED_ITEMS:
+            return True
+        return bool(regex.search(_without_slashes(pattern), text, timeout=_MATCH_WITHIN_S))
+    except _Unsupported, RecursionError, TimeoutError, regex.error:
         return True
 
 
@@ -59,15 +65,19 @@ def shapes(pattern: str, max_chars: int) -> list[list[str]]:
     return found
 
 
+def _without_slashes(pattern: str) -> str:
+    """Some descriptions have a literal of JavaScript."""
+    return re.sub(r"^/(\^.*|.*\$)/[a-z]*$", r"\1", pattern)
+
+
 def _spell_out(found: re.Match[str]) -> str:
     spelled = _PROPERTY.sub(lambda name: _PROPERTIES.get(name[1], "\xa0"), found[0])
-    return f"[{spelled}]" if _PROPERTY.match(found[0]) else spelled.replace(r"\z", r"\Z")
+    return f"[{spelled}]" if _PROPERTY.match(found[0]) else spelled
 
 
 @lru_cache(_CACHED)
 def _parse(pattern: str) -> Any:
-    pattern = re.sub(r"^/(\^.*|.*\$)/[a-z]*$", r"\1", pattern)  # a literal of JavaScript
-    pattern = _CLASS_OR_PROPERTY.sub(_spell_out, re.sub(r"\(\?<\w+>", "(", pattern))
+    pattern = _CLASS_OR_PROPERTY.sub(_spell_out, re.sub(r"\(\?<\w+>", "(", _without_slashes(pattern)))
     with warnings.catch_warnings(action="ignore"):
         try:
             return importlib.import_module("re._parser").parse(pattern)
@@ -114,42 +124,11 @@ def _outline(tree: Any, repeats: int, steps: Iterator[int]) -> Iterator[str]:
             yield next(filter(None, members), "")
 
 
-class _Matcher:
-    """Follows all positions in the text at once."""
-
-    def __init__(self, text: str) -> None:
-        self._text, self._steps = text, 0
-
-    def ends(self, tree: Any, positions: set[int]) -> set[int]:
-        for code, argument in tree:
-            self._steps += 1 + len(positions)
-            if self._steps > _MAX_STEPS:
-                raise _Unsupported
-            positions = self._step(code.name, argument, positions)
-        return positions
-
-    def _step(self, kind: str, argument: Any, positions: set[int]) -> set[int]:
-        if kind == "SUBPATTERN":
-            return self.ends(argument[-1], positions)
-        if kind == "BRANCH":
-            return {end for option in argument[1] for end in self.ends(option, positions)}
-        if kind.endswith("REPEAT"):
-            least, most, inner = argument
-            for _ in range(min(least, len(self._text) + 1)):
-                positions = self.ends(inner, positions)
-            reached = set(positions)
-            for _ in range(most - least):
-                if not (positions := self.ends(inner, positions) - reached):
-                    break
-                reached |= positions
-            return reached
-        if kind == "AT":
-            edge = len(self._text) if "END" in argument.name else 0
-            return positions if "BOUNDARY" in argument.name else positions & {edge}
-        if kind in ("ASSERT", "ASSERT_NOT"):
-            direction, inner = argument
-            back = inner.getwidth()[0] if direction < 0 else 0
-            return {
-                at for at in positions if (at >= back and bool(self.ends(inner, {at - back}))) == (kind == "ASSERT")
-            }
-        return {at + 1 for at in positions if at < len(self._text) and _accepts(kind, argument, self._text[at])}
+def _unrolled_size(tree: Any) -> int:
+    """Return the number of items if each repetition is written out as often as it must occur, and once more."""
+    size = 0
+    for code, argument in tree:
+        parts = argument[1] if code.name == "BRANCH" else argument if isinstance(argument, tuple) else [argument]
+        inner = sum(_unrolled_size(part) for part in parts if isinstance(part, type(tree)))
+        size += 1 + inner * (argument[0] + 1 if code.name.endswith("REPEAT") else 1)
+    return size

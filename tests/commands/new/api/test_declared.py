@@ -1,6 +1,5 @@
 """Operations, values and fields are those that the description declares."""
 
-import itertools
 import re
 
 import pytest
@@ -70,12 +69,22 @@ def test_a_text_is_new_each_time_if_there_is_room(pattern: str, shortest: int, l
     assert (len(sent), list(made.fixed)) == ((3, []) if is_fresh else (1, ["code"]))
 
 
-def test_patterns_match_as_in_re_but_without_backtracking() -> None:
-    texts = ["".join(chars) for length in range(5) for chars in itertools.product("a1-", repeat=length)]
-    for pattern in (r"^\w+(-\w+)*$", r"^(?!-)[^\d]{2,3}(?<!a)$", r"a1|^-?$", r"^(?=.*\d)(a*|\D1){2}$"):
-        assert [one for one in texts if allows(pattern, one)] == list(filter(re.compile(pattern).search, texts))
-    assert not allows(r"^(a+)+$", "a" * 60 + "!")
-    assert (allows(r"^[\p{L} ]+$", "a b"), allows(r"^\p{L}+$", "a1")) == (True, False)
+@pytest.mark.parametrize(
+    ("pattern", "good", "bad"),
+    [
+        (r"^[\p{L} ]+$", "é b", "a1"),
+        (r"^\p{Alnum}+\z", "a1", "a-"),
+        (r"/^(?<first>\w)\1$/i", "aa", "ab"),
+        (r"^(?=.*\d)\w{2}$", "a1", "ab"),
+    ],
+)
+def test_patterns_of_other_languages_are_understood(pattern: str, good: str, bad: str) -> None:
+    assert (allows(pattern, good), allows(pattern, bad)) == (True, False)
+
+
+@pytest.mark.parametrize("pattern", ["^(a|aa)+$", "a{99999999}", "(a{999}|b){99999}", "(" * 40 + "b" + ")+" * 40, "["])
+def test_a_pattern_that_is_invalid_or_too_costly_allows_everything(pattern: str) -> None:
+    assert allows(pattern, "a" * 60 + "!")
 
 
 def test_each_object_branch_is_a_create_with_its_discriminator() -> None:
