@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.processes import ROOT
 
-PAGE = (ROOT / "docs/project/libraries.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/project/libraries.md").read_text(encoding="utf-8").partition("\n## ")[0]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 #: Tools that look at the code; the table is about what the product is built on.
 TOOLS = frozenset({"import-linter", "mypy", "ruff", "pytest-timeout"})
@@ -22,7 +22,7 @@ COMES_WITH |= {"brotli": "geventhttpclient", "pydantic-core": "pydantic"}
 DISTRIBUTIONS = {"hdrh": "hdrhistogram", "google_crc32c": "google-crc32c", "prometheus_client": "prometheus-client"}
 DISTRIBUTIONS |= {"flask_login": "flask-login", "zmq": "pyzmq", "pydantic_core": "pydantic-core"}
 DISTRIBUTIONS |= {"websocket": "websocket-client", "nats": "nats-py"}
-DISTRIBUTIONS |= {"grpc": "grpcio", "yaml": "pyyaml"}
+DISTRIBUTIONS |= {"grpc": "grpcio", "yaml": "pyyaml", "tomli_w": "tomli-w"}
 
 
 def names(requirements: list[str]) -> set[str]:
