@@ -15,6 +15,8 @@ from typing import Any, Final
 
 lazy import yaml
 
+from swarmproof.core.yaml_advice import yaml_advice
+
 #: Aliases can multiply a small file.
 _MAX_VALUES: Final = 1_000_000
 #: Later steps copy and search the objects recursively.
@@ -73,7 +75,7 @@ def _yaml_documents(text: str) -> list[Any]:
         # libyaml has fixed messages. PyYAML's own parser quotes what it found.
         problem = error.problem if yaml.__with_libyaml__ else re.sub(r"""['"].*['"]""", "...", error.problem)
         begun = f" {error.context} from line {error.context_mark.line + 1}" if error.context_mark else ""
-        raise DocumentError(problem + begun, error.problem_mark) from None
+        raise DocumentError(problem + begun + yaml_advice(text, error.problem_mark.line), error.problem_mark) from None
     except yaml.YAMLError:
         raise DocumentError("it has control characters") from None
 

@@ -103,7 +103,7 @@ def test_scalars_are_those_of_the_core_schema_wherever_they_stand() -> None:
 @pytest.mark.parametrize(
     ("data", "said"),
     [
-        (b"", "neither version"),
+        (b"", "is empty"),
         (b"[1]", "neither version"),
         (b'{"swagger": "1.2", "paths": {"/a": {}}}', "neither version"),
         (b'{"openapi": "3.1.0"}', "no paths"),

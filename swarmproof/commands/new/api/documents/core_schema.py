@@ -8,6 +8,8 @@ from typing import Any, ClassVar, Final
 
 import yaml
 
+from swarmproof.core.yaml_advice import yaml_advice
+
 #: Of all merge keys (`<<`) together.
 _MAX_MERGED_MEMBERS: Final = 1_000_000
 _TAG: Final = "tag:yaml.org,2002:"
@@ -38,8 +40,9 @@ def load_yaml(text: str) -> Any:
     try:
         return yaml.load(prepared, _Loader if prepared == text else _RestoringLoader)
     except yaml.MarkedYAMLError as error:
-        begun = f"{error.context} from line {error.context_mark.line + 1}, " if error.context_mark else ""
-        raise ValueError(f"line {error.problem_mark.line + 1}: {begun}{error.problem}") from None
+        line, begun = error.problem_mark.line, error.context_mark
+        context = f" ({error.context}, line {begun.line + 1})" if begun and begun.line != line else ""
+        raise ValueError(f"line {line + 1}: {error.problem}{context}{yaml_advice(text, line)}") from None
     except yaml.reader.ReaderError as error:
         raise ValueError(f"it has the control character U+{error.character:04X}") from None
     except RecursionError:

@@ -33,7 +33,8 @@ def text_of_download(data: bytes, name: str) -> str:
 
 def parse(text: str, name: str) -> dict[str, Any]:
     """Return an OpenAPI 3 or Swagger 2 document. `name` is for messages. Errors: NewFilesError."""
-    document = parse_part(text, name)
+    if (document := parse_part(text, name)) is None:
+        raise NewFilesError(f"{name} is empty")
     if not isinstance(document, dict) or not _has_known_version(document):
         raise NewFilesError(f"{name} is not an OpenAPI 3 or Swagger 2 description: it names neither version")
     if not isinstance(document.get("paths"), dict) or not document["paths"]:
