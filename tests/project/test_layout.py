@@ -19,6 +19,7 @@ ACROSS_PACKAGES = {
     "ground_truth",
     "plugins",
     "project",
+    "stored",
     "support",
 }
 
