@@ -18,15 +18,13 @@ Nothing a peer does raises out of here, and every way to hold a connection has a
 import errno
 import socket
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import gevent
 
 from swarmproof.servers.log_lines import log
 from swarmproof.servers.serving import READ, address_text
-
-if TYPE_CHECKING:
-    from swarmproof.servers.connection_group import ConnectionGroup
+lazy from swarmproof.servers.connection_group import ConnectionGroup
 
 WRITE = 2  # libev's event mask
 RECEIVE_BYTES = 256 * 1024  # one recv takes what a pipelining client has sent in one scheduling turn

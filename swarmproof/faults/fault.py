@@ -9,7 +9,7 @@ import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import Recipe
@@ -25,9 +25,7 @@ from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.kv_client import KvUnavailable
 from swarmproof.targets.network.links import CLIENTS, PEERS, Network
 from swarmproof.targets.stores import systems
-
-if TYPE_CHECKING:
-    from swarmproof.faults.kinds.commands import Commands
+lazy from swarmproof.faults.kinds.commands import Commands
 
 # The two kinds of link. A target must have been started with them before a fault can act on them.
 PEER_LINKS: Final = PEERS

@@ -1,8 +1,3 @@
-"""The public path of `swarmproof.load.extension.always_record`."""
+"""Importing this module in a locustfile records every run of plain Locust, and adds swarmproof's options."""
 
-import sys
-
-from swarmproof.load.extension import always_record as _implementation
-from swarmproof.load.extension.always_record import *  # noqa: F403  (for editors and type checkers)
-
-sys.modules[__name__] = _implementation  # both paths give the same module
+from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, and records every test)

@@ -12,10 +12,11 @@ response raises nothing either. Only in `on_connect` and in a ledger's reader do
 import copy
 from collections.abc import Callable, Collection
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Final, Self
 
 import gevent
 from gevent import getcurrent
+lazy from locust import User
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
@@ -51,11 +52,7 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.recorder import recorder
 from swarmproof.records.tracking.call_log import LISTENERS, CallLog, current_log
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
-
-if TYPE_CHECKING:
-    from locust import User
-
-    from swarmproof.load.calls.answers import LongExchange
+lazy from swarmproof.load.calls.answers import LongExchange
 
 options.offer("receive_times")
 

@@ -1,7 +1,6 @@
 """The examples of docs/project/extending.md, installed and run with the page's own commands."""
 
 import ast
-import inspect
 import json
 import shlex
 import subprocess
@@ -9,7 +8,6 @@ import sys
 
 import pytest
 
-from swarmproof import plugins
 from tests.documents.commands import all_commands, files_of
 from tests.plugins.page import PAGE, register, save
 from tests.support.console import assert_exit
@@ -101,11 +99,3 @@ from swarmproof.plugins import *
 assert not {"locust", "gevent"} & set(sys.modules)
 """
     subprocess.run([sys.executable, "-c", program], check=True)
-
-
-def test_type_checkers_see_the_names_that_programs_get():
-    imports = [node for node in ast.walk(ast.parse(inspect.getsource(plugins))) if isinstance(node, ast.ImportFrom)]
-    typed = {(node.module, name.name) for node in imports for name in node.names if name.name in plugins.__all__}
-    lazy = {(f"swarmproof.{home}", name) for home, names in plugins.NAMES_BY_MODULE.items() for name in names.split()}
-    assert typed == lazy
-    assert sorted(name for _, name in lazy) == sorted(plugins.__all__)

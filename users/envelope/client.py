@@ -2,7 +2,9 @@
 
 import time
 from collections.abc import Collection
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
+
+lazy from locust import User
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
@@ -25,9 +27,6 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text
-
-if TYPE_CHECKING:
-    from locust import User
 
 _ECHO: Final = int(MsgType.ECHO)
 _LOG: Final = int(MsgType.LOG)

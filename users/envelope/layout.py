@@ -2,14 +2,13 @@
 
 import argparse
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from locust import User
 
 from swarmproof.load import options
 from swarmproof.protocols.envelope_layout import Layout, parse_byte_order, parse_field_bytes
 from swarmproof.protocols.errors import LocalProtocolError
-
-if TYPE_CHECKING:
-    from locust import User
 
 
 def _checked_by(parse: Callable[[str], object]) -> Callable[[str], str]:

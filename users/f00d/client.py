@@ -2,10 +2,11 @@
 
 from collections.abc import Mapping
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
 import gevent
 from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_exponential, wait_random
+lazy from locust import User
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load import options
@@ -30,11 +31,7 @@ from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.records.service.reply_gaps import GapKind
 from swarmproof.users.f00d.metrics import CONNECTION_FAILED, TIMEOUT, DeviceMetrics, samples, shared_metrics
 from swarmproof.users.f00d.session import ACK_SESSIONS, FramedAck, RawAck
-
-if TYPE_CHECKING:
-    from locust import User
-
-    from swarmproof.users.f00d.user import F00DUser
+lazy from swarmproof.users.f00d.user import F00DUser
 
 #: The failures without a reply, which are retried.
 RETRIED: Final = (ConnectFailed, ConnectionLost, ReplyTimeout)

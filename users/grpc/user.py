@@ -2,7 +2,10 @@
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
-from typing import TYPE_CHECKING, Any, ClassVar, Self
+from typing import Any, ClassVar, Self
+
+lazy from locust import User
+lazy from locust.env import Environment
 
 from swarmproof.load import options
 from swarmproof.load.client import BaseClient, hurries
@@ -14,12 +17,7 @@ from swarmproof.protocols.grpc import MAX_MESSAGE_BYTES
 from swarmproof.protocols.host import Host
 from swarmproof.users.grpc.accounts import LoadAccounts
 from swarmproof.users.grpc.server import Server, tls_context
-
-if TYPE_CHECKING:
-    from locust import User
-    from locust.env import Environment
-
-    from swarmproof.users.grpc.channel import Channel
+lazy from swarmproof.users.grpc.channel import Channel
 
 options.offer("depth", "timeout", "tls_ca")
 

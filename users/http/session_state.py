@@ -3,7 +3,7 @@
 import copy
 from collections.abc import Iterable
 from http.cookiejar import Cookie
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from swarmproof.load.recording.failures import ConnectFailed
 from swarmproof.load.timing import open_load
@@ -17,9 +17,7 @@ from swarmproof.users.http.transport.connection import NotTaken
 from swarmproof.users.http.transport.pool import Pool
 from swarmproof.users.http.transport.round_trips import RoundTrips
 from swarmproof.users.http.verbs import Verbs
-
-if TYPE_CHECKING:
-    from swarmproof.users.http.user import FastHttpUser
+lazy from swarmproof.users.http.user import FastHttpUser
 
 
 class SessionState(Verbs):

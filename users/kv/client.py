@@ -15,9 +15,10 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, TypeGuard
+from typing import Any, ClassVar, Final, Self, TypeGuard
 
 import gevent
+lazy from locust import User
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
@@ -61,9 +62,6 @@ from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.store import Standing, Store
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.kv.reading import Reading
-
-if TYPE_CHECKING:
-    from locust import User
 
 # One node gets this long for one attempt, then another is asked: a paused leader never answers, and the rest of
 # the cluster elects a new one in less.

@@ -4,10 +4,11 @@ The fast path decides only successes. Everything else takes the general path, an
 """
 
 from collections.abc import Collection
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from gevent import getcurrent
 from orjson import dumps, loads
+lazy from locust import User
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.calls.answers import Answer
@@ -27,11 +28,7 @@ from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
-
-if TYPE_CHECKING:
-    from locust import User
-
-    from swarmproof.users.rpc.json_rpc import JsonRpcUser
+lazy from swarmproof.users.rpc.json_rpc import JsonRpcUser
 
 _FRAMINGS: Final[dict[str, type[Framing]]] = {"lines": Lines, "content-length": ContentLength}
 _frame: Final = CLIENT_FRAMES.frame

@@ -10,9 +10,10 @@ After either the connection is dropped: what was under way on it may still come.
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import gevent
+lazy from locust import User
 
 from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.load.recording.servers_words import servers_words
@@ -25,9 +26,6 @@ from swarmproof.users.kv.client import NO_LEADER, Attempts, KvClient
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.store.connections import Access, Connections
 from swarmproof.users.store.further import FurtherClient
-
-if TYPE_CHECKING:
-    from locust import User
 
 
 class StoreCluster(Cluster):

@@ -5,7 +5,9 @@ A malformed reply fails only its request, and the connection stays open. The cod
 protocols/calls/reference_rpc.py.
 """
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
+
+lazy from locust import User
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
@@ -29,9 +31,6 @@ from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.rpc.json_rpc_client import JsonCallClient
 from swarmproof.users.websocket.rpc_checks import is_correct, wrong_result
 from swarmproof.users.websocket.rpc_session import RpcSession
-
-if TYPE_CHECKING:
-    from locust import User
 
 # Codes that may appear in the failure table; a server could invent any number.
 _KNOWN_CODES: Final = frozenset({-32700, -32600, -32601, -32602, -32603})

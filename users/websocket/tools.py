@@ -11,7 +11,9 @@ import os
 import random
 from collections.abc import Collection
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple
+
+lazy from locust import User
 
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.text_files import open_text
@@ -42,9 +44,6 @@ from swarmproof.protocols.tool_call import (
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.tools_session import OUT_OF_TURN, PING_BYTES, Gathered, ToolSession
 from swarmproof.users.websocket.user import WebSocketUser
-
-if TYPE_CHECKING:
-    from locust import User
 
 TOKEN_VARIABLE: Final = "SWARMPROOF_TOKEN"
 

@@ -3,9 +3,10 @@
 from collections.abc import Collection
 from functools import cached_property
 from time import monotonic_ns
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self
 
 from gevent.event import Event
+lazy from locust import User
 
 from swarmproof.load.calls.answers import Answer, LongExchange
 from swarmproof.load.calls.checking import CheckingClient
@@ -27,9 +28,6 @@ from swarmproof.protocols.calls.messages import ErrorReply, Push
 from swarmproof.protocols.json_text import allow_long_integers
 from swarmproof.records.measurements.roles import Role
 from swarmproof.targets.stores.store import NotDone
-
-if TYPE_CHECKING:
-    from locust import User
 
 #: A reader's list of everything that a run wrote is one message.
 READER_MESSAGE_BYTES: Final = 512 << 20

@@ -2,13 +2,12 @@
 
 import itertools
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
-if TYPE_CHECKING:
-    from swarmproof.users.kv.backlog import Split, Write
-    from swarmproof.users.kv.user import KvUser
-    from swarmproof.users.store.base import StoreBaseUser
-    from swarmproof.users.store.client import StoreClient
+lazy from swarmproof.users.kv.backlog import Split, Write
+lazy from swarmproof.users.kv.user import KvUser
+lazy from swarmproof.users.store.base import StoreBaseUser
+lazy from swarmproof.users.store.client import StoreClient
 
 #: Each of Locust's workers gets a range of this many numbers.
 _APART: Final = 10**9

@@ -1,11 +1,10 @@
 """The end of most workloads: read everything at every node. Like `base`, it can be imported without Locust."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol, Unpack
+from typing import Protocol, Unpack
 
-if TYPE_CHECKING:
-    from swarmproof.users.store.asking import Answer, Where
-    from swarmproof.users.store.client import StoreClient
+lazy from swarmproof.users.store.asking import Answer, Where
+lazy from swarmproof.users.store.client import StoreClient
 
 
 class Read(Protocol):
