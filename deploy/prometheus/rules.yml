@@ -17,7 +17,7 @@ groups:
           summary: "{{ $labels.operation }}: {{ $labels.kind }}"
           description: "A reply was not what its request asked for; `swarmproof check` tells which."
       - alert: SwarmproofInvalid
-        expr: swarmproof_verdict{verdict="invalid"} == 1
+        expr: swarmproof_result{result="invalid"} == 1
         labels: {severity: critical}
         annotations:
           summary: "The verdict on the run is invalid"

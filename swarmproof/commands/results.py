@@ -158,17 +158,15 @@ def export(
 
 
 def trend(
-    reports: Annotated[
-        list[Path], typer.Argument(metavar="PATH...", help="Run directories, or F00D's performance reports (JSON).")
-    ],
+    reports: Annotated[list[Path], typer.Argument(metavar="PATH...", help="F00D's performance reports (JSON).")],
     html: Annotated[
         Path | None,
         typer.Option("--html", metavar="FILE", help="Trend page of the runs; by default in their parent directory."),
     ] = None,
 ) -> None:
-    """Show how response times changed over several runs or F00D reports, and name the requests that have drifted.
+    """Show how response times changed over several F00D reports. For runs, use `report`.
 
-    Example: `swarmproof trend runs/*`, `swarmproof trend test-reports/*.json`
+    Example: `swarmproof trend test-reports/*.json`
     """
     if others := trend_of_paths(with_patterns_expanded(reports), Printer(), html):
         show_trend(others, say)

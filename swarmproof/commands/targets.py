@@ -62,7 +62,12 @@ def fault(
     ] = None,
     heal_after: Annotated[
         str | None,
-        typer.Option("--restart", "--for", metavar="TIME", help="Heal after this long; otherwise use `heal`."),
+        typer.Option(
+            "--restart",
+            "--for",
+            metavar="TIME",
+            help="Restart a stopped process, or end any other fault, after this long; otherwise use `heal`.",
+        ),
     ] = None,
     run: Run = None,
 ) -> None:

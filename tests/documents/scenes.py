@@ -578,7 +578,7 @@ SCENES["many builds"] = Scene(
             Step(BUILD, f"BUILD={build}; echo $BUILD > build-number; {BUILD} -t 4s || [ $? = 4 ]")
             for build in range(1, 7)
         ),
-        Step("swarmproof trend history/2*", says=("drifted",)),
+        Step("swarmproof report history/2*", says=("drifted",)),
     ),
     needs=("openssl",),
 )

@@ -49,7 +49,7 @@ def workers_among(family: Sequence[Child]) -> list[Child]:
 
 class KillChild(EndsTheProcess):
     name = "kill-child"
-    summary = "SIGKILL for one child process, such as a worker; also written `kill child of NAME`"
+    summary = "SIGKILL for one child process, such as a worker"
     recipes = (Recipe("{parent}", rank=140),)
     selectors: ClassVar[Sequence[str]] = ("leader", "follower", "node")
     accepts = (MATCH,)

@@ -134,7 +134,7 @@ class KubernetesTable(BaseModel):
     memory: Memory = "512Mi"
     """Each pod's memory, as its request and its limit."""
     files: list[PathText] = []
-    """Further files, folders or patterns that the workers get, relative to the plan."""
+    """Further files for the workers. Prefer `files` in `[load]`."""
     variables: list[str] = []
     """Names of this shell's variables that the workers get, besides `env` of `[load]`."""
     node_selector: dict[str, str] = {}
@@ -167,7 +167,7 @@ class LoadTable(BaseModel):
     rate_counts: Literal["auto", "requests", "tasks"] = "auto"
     """What the rate counts; `auto` is the requests of swarmproof's user classes, or tasks if there is no such class."""
     stage: list[StageTable] = []
-    """Open-loop load in stages, as `[[load.stage]]` tables, instead of `rate`."""
+    """Open-loop load in stages, as `[[load.stage]]` tables. Prefer stages in `rate`."""
     arrivals: Literal["constant", "poisson"] = "constant"
     """Open-loop load: evenly spaced, or at random as from many independent clients."""
     max_lateness: Duration | None = Field(None, gt=0)

@@ -30,6 +30,8 @@ from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.templates import TEXT, UUID
 
+#: A script imports its other names from `mixed_load`.
+_FROM_SWARMPROOF: Final = frozenset({"Endpoint", "Field", "Pages", "Placeholder"})
 #: Large descriptions have thousands.
 _MAX_SKIPS: Final = 500
 _LINE_CHARS: Final = 120
@@ -95,6 +97,15 @@ class Locustfile:
         self._declared: dict[Candidate, Found] = {}
         self._imports = {"TEXT", "MixedLoad", "MixedLoadUser"}
 
+    def _import_lines(self) -> str:
+        exported = self._imports & _FROM_SWARMPROOF
+        modules = {"swarmproof": exported, "swarmproof.workloads.mixed_load": self._imports - exported}
+        return "\n".join(
+            f"from {module} import {', '.join(sorted(names, key=lambda name: (not name.isupper(), name)))}"
+            for module, names in modules.items()
+            if names
+        )
+
     def render(self, prefix: str, pace: Pace) -> tuple[str, dict[Candidate, int]]:
         """Return the text, and the line of each declaration."""
         login, template = self._login, load_template("api", USUAL_LOCUSTFILE)
@@ -108,8 +119,10 @@ class Locustfile:
         arguments = [self._source(prefix)] if prefix else []
         if login.headers:
             arguments.append(f"login={json.dumps({header: login.variable(header) for header in login.headers})}")
+        imports = self._import_lines()  # the declarations have added to them
+        lines = {candidate: line + imports.count("\n") for candidate, line in lines.items()}
         text = template.substitute(
-            imports=", ".join(sorted(self._imports, key=lambda name: (not name.isupper(), name))),
+            imports=imports,
             arguments=", ".join([*arguments, "races=True"]),
             resources=resources,
             wait=f"{pace.wait_s / 2:g}, {pace.wait_s * 3 / 2:g}",

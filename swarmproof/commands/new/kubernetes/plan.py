@@ -40,7 +40,7 @@ locustfile = {locustfile}
 {timing}
 
 [[fault]]
-kind = "delete"
+kind = "term"
 target = {target}
 {at}
 
