@@ -76,12 +76,18 @@ def test_a_run_without_its_operations_has_other_figures(release):
 
 
 @pytest.mark.further
-@each([SEARCHES])
-@pytest.mark.usefixtures("unpacked")
-def test_the_plans_of_searches_are_accepted(release):
-    commands = [command for command in release.recorded() if command.startswith("run ")]
+@pytest.mark.extended_except("shrunk")
+@pytest.mark.parametrize(
+    "plans",
+    ["shrink/shrunk", "shrink/0", "explore", "capacity"],
+    ids=["shrunk", "shrink", "explore", "capacity"],
+)
+def test_the_plans_of_searches_are_accepted(plans, tmp_path, monkeypatch):
+    SEARCHES.unpack(tmp_path)
+    monkeypatch.chdir(tmp_path)
+    commands = [command for command in SEARCHES.recorded() if command.startswith(f"run {plans}")]
     assert commands
-    assert changed_figures(release, commands) == {}
+    assert changed_figures(SEARCHES, commands) == {}
 
 
 @pytest.mark.further
