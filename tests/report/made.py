@@ -9,12 +9,12 @@ from swarmproof.records.measurements import violations as kinds
 from swarmproof.records.measurements.violations import ViolationLog
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
-from swarmproof.report.pages import html
+from swarmproof.report.pages.html import page_parts
 from tests.judge.synthetic import S, fault, simulate, write_run
 
 
 def render_html(contents: Contents) -> str:
-    return "".join(html._parts(contents))
+    return "".join(page_parts(contents))
 
 
 def valid_run(root: Path) -> RunDirectory:

@@ -71,11 +71,11 @@ _PLOTLY_PLACE = "<plotly.js>"
 def write_html(run: RunDirectory, contents: Contents | None = None) -> Path:
     """Write report.html into the run directory; gives its path. `contents`: of the run, if already read."""
     path = run.file(REPORT_HTML)
-    write_atomically(path, *_parts(contents or read_contents(run)))
+    write_atomically(path, *page_parts(contents or read_contents(run)))
     return path
 
 
-def _parts(contents: Contents) -> list[str]:
+def page_parts(contents: Contents) -> list[str]:
     """Return the page in parts. Inside the template, plotly.js would be copied five times."""
     before, place, after = _without_plotly(contents).partition(_PLOTLY_PLACE)
     return [before, _plotlyjs(), after] if place else [before]
