@@ -2,6 +2,7 @@
 
 import hashlib
 import io
+import os
 import re
 import shutil
 import subprocess
@@ -71,7 +72,7 @@ def _add(archive: tarfile.TarFile, path: str, content: bytes = b"", **attributes
 
 def _libraries(binaries: list[Path]) -> set[Path]:
     listing = subprocess.run(["ldd", *binaries], capture_output=True, text=True, check=False).stdout
-    return {Path(path) for path in re.findall(r"(/\S+) \(0x", listing)}
+    return {Path(os.path.normpath(path)) for path in re.findall(r"(/\S+) \(0x", listing)}
 
 
 def files_under(directory: Path, without: Iterable[str] = ()) -> list[Path]:
