@@ -103,7 +103,7 @@ def test_a_file_that_cannot_be_read_ends_the_run_before_it_begins(fleet: Fleet) 
     fleet.accounts.write_text("user,user\nann,bob\n")
     alone = fleet.start("--headless", "-t", "1s")
     assert alone.wait() != 0
-    assert "line 1: two columns are called 'user': rename one" in alone.log()
+    assert "line 1: columns 1 and 2 have the same name" in alone.log()
     assert "Traceback" not in alone.log()
 
 
