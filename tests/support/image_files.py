@@ -84,7 +84,7 @@ def files_under(directory: Path, without: Iterable[str] = ()) -> list[Path]:
 def python_files() -> tuple[list[Path], list[Path]]:
     """The programs and files of this interpreter, with the libraries that manylinux wheels may assume."""
     unused = ("site-packages", "test", "idlelib", "*tkinter*", "lib2to3", "config-*", "*.opt-?.pyc")
-    files = [*files_under(Path(sysconfig.get_path("stdlib")), unused), Path("/usr/share/zoneinfo/UTC")]
+    files = [*files_under(Path(sysconfig.get_path("stdlib")).resolve(), unused), Path("/usr/share/zoneinfo/UTC")]
     if wheels := sysconfig.get_config_var("WHEEL_PKG_DIR"):  # where Debian's Python keeps pip for new environments
         files += Path(wheels).glob("*.whl")
     system = Path("/lib", sysconfig.get_config_var("MULTIARCH"))
