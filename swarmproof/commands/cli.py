@@ -78,7 +78,7 @@ class _Commands(typer.core.TyperGroup):
 app = typer.Typer(
     name="swarmproof",
     cls=_Commands,
-    help="Load test an application or a store, inject faults, and check what its clients saw and what it lost.",
+    description="Load test an application or a store, inject faults, and check what its clients saw and what it lost.",
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode="markdown",

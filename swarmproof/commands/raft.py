@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-app = typer.Typer(name="raft", help="Inspect a Raft node's data directory.", no_args_is_help=True)
+app = typer.Typer(name="raft", description="Inspect a Raft node's data directory.", no_args_is_help=True)
 
 
 @app.callback()

@@ -15,7 +15,7 @@ lazy from swarmproof.report.text.printer import Printer
 
 app = typer.Typer(
     name="zoo",
-    help="Test the checkers against seeded bugs, with control runs to detect false alarms.",
+    description="Test the checkers against seeded bugs, with control runs to detect false alarms.",
     invoke_without_command=True,
 )
 
