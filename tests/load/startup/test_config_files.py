@@ -1,8 +1,5 @@
 """Locust's configuration files are read however they were saved, or refused by name."""
 
-import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -10,7 +7,7 @@ from locust import argument_parser
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.load.locust_adapter.parsers import decode_config_files
-from tests.support.processes import ROOT
+from tests.support.real_runs import real_run
 
 TEXTS = {"locust.conf": "users = 7\n# für Jörg\n", "staging.toml": "[tool.locust]\nusers = 7\n# für Jörg\n"}
 SCRIPT = """
@@ -30,12 +27,6 @@ def show(environment, **_):
 def parse(path: Path):
     decode_config_files()
     return argument_parser.get_parser(default_config_files=[]).parse_args(["--config", str(path)])
-
-
-def run(folder: Path, *command: str) -> subprocess.CompletedProcess[str]:
-    variables = os.environ | {"PYTHONPATH": str(ROOT), "HOME": str(folder)}
-    command = (sys.executable, "-P", "-m", *command)
-    return subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, timeout=90, check=False)
 
 
 @pytest.mark.parametrize("name", TEXTS)
@@ -59,7 +50,7 @@ def test_a_run_names_the_file_that_it_cannot_decode(tmp_path: Path, arguments: t
     name = arguments[-1] if arguments else "locust.conf"
     (tmp_path / name).write_text(TEXTS[name], "cp1252")
     (tmp_path / "idle.py").write_text(SCRIPT.format(name="Feed"))
-    done = run(tmp_path, "swarmproof", "run", "-f", "idle.py", "--dry-run", *arguments)
+    done = real_run(tmp_path, None, "-f", "idle.py", "--dry-run", *arguments, rate=None)
     assert done.returncode == EXIT_HARNESS
     (line,) = done.stderr.splitlines()
     assert line.endswith(f"{name} is not UTF-8 text: save it as UTF-8")
@@ -70,4 +61,4 @@ def test_a_run_names_the_file_that_it_cannot_decode(tmp_path: Path, arguments: t
 def test_plain_locust_reads_a_file_with_a_byte_order_mark(tmp_path: Path, name: str) -> None:
     (tmp_path / "locust.conf").write_text(TEXTS["locust.conf"], "utf-8-sig")
     (tmp_path / "idle.py").write_text(SCRIPT.format(name=name))
-    assert "users=7" in run(tmp_path, "locust", "-f", "idle.py", "--headless", "-t", "1s").stderr
+    assert "users=7" in real_run(tmp_path, "idle.py", "-t", "1s", command="locust", rate=None).console
