@@ -303,13 +303,18 @@ def _read(operations: Iterable[Operation], widen_ns: Mapping[str, int]) -> Histo
     history = History(list(tables), refused_matches=np.array(refused_matches, np.int64), refused_cas=refused_cas)
     for name, column in zip(COLUMNS, cells.T, strict=True):
         setattr(history, name, column.astype(getattr(history, name).dtype))
-    history.initial = np.array([versions[None] for _, versions in tables.values()], np.int64)
-    history.values = [None] * next_version()
+    _set_versions(history, list(tables.values()), next_version())
+    return history
+
+
+def _set_versions(history: History, tables: list[tuple[int, dict[Value, int]]], total: int) -> None:
+    """Fill in the value and the key of each version. `tables` has each key's number, and its versions by value."""
+    history.initial = np.array([versions[None] for _, versions in tables], np.int64)
+    history.values = [None] * total
     history.version_key = np.empty(len(history.values), np.int64)
-    for key, versions in tables.values():
+    for key, versions in tables:
         for value, version in versions.items():
             history.values[version], history.version_key[version] = value, key
-    return history
 
 
 #: The fields of `History` that have one entry for each operation.

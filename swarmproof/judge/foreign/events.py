@@ -191,23 +191,28 @@ def paired(entries: Iterable[Entry]) -> Iterator[Event]:
                 if has_calls:
                     raise HistoryError(_call_is_missing(alone))
             call, call_ns = entry, now_ns
-        if entry.what != call.what and UNNAMED not in (entry.what, call.what):
-            raise HistoryError(f"entry {number}: {_named(process)} ends a {entry.what}, but had called {call.what}")
-        told = entry.kind == OK and entry.value is not None
-        yield Event(
-            process,
-            call.what,
-            _answer(call, entry, number) if told else call.value,
-            call_ns,
-            None if entry.kind == INFO else now_ns,
-            entry.kind,
-            told,
-            entry.key if call.key is None else call.key,
-            entry.error,
-            call.final or entry.final,
-        )
+        yield _with_outcome(call, call_ns, entry, now_ns, number)
     for call, call_ns in under_way.values():
         yield _without_outcome(call, call_ns)
+
+
+def _with_outcome(call: Entry, call_ns: int, entry: Entry, return_ns: int, number: int) -> Event:
+    """Join a call and the entry that ends it. Errors: HistoryError if they do not belong together."""
+    if entry.what != call.what and UNNAMED not in (entry.what, call.what):
+        raise HistoryError(f"entry {number}: {_named(entry.process)} ends a {entry.what}, but had called {call.what}")
+    told = entry.kind == OK and entry.value is not None
+    return Event(
+        entry.process,
+        call.what,
+        _answer(call, entry, number) if told else call.value,
+        call_ns,
+        None if entry.kind == INFO else return_ns,
+        entry.kind,
+        told,
+        entry.key if call.key is None else call.key,
+        entry.error,
+        call.final or entry.final,
+    )
 
 
 def _answer(call: Entry, entry: Entry, number: int) -> Any:

@@ -47,76 +47,103 @@ def operations(
     does not know what was read writes the same. `omissions` gets a phrase about those. Errors: HistoryError.
     """
     begun: set[str] = set()
-    clients: dict[Any, int] = {}
-    texts = TypedTexts()
-    appended: set[str] = set()
-    nil_reads = unclear = 0
-
-    def text(value: Any, key: str | None = None) -> str | None:
-        try:
-            return None if key is not None and value == absent else texts.text(value, key)
-        except ValueError as error:
-            raise HistoryError(str(error)) from error
-
+    translator = _Translator(keys_in_values, initial, absent)
     for identity, event in enumerate(events, 1):
+        made, value = translator.begin(identity, event)
+        if initial is not None and made.key not in begun:
+            begun.add(made.key)
+            yield _written_before(made.key, initial, -len(begun))
+        if translator.complete(made, event, value):
+            yield made
+    if omissions is not None:
+        omissions += translator.omissions()
+
+
+class _Translator:
+    """Makes an operation of each event of one history, and counts what it has to leave out."""
+
+    def __init__(self, keys_in_values: bool, initial: str | None, absent: Any) -> None:
+        self._keys_in_values, self._initial, self._absent = keys_in_values, initial, absent
+        self._clients: dict[Any, int] = {}
+        self._texts = TypedTexts()
+        self._appended: set[str] = set()
+        self._nil_reads = self._unclear_refusals = 0
+
+    def begin(self, identity: int, event: Event) -> tuple[Operation, Any]:
+        """Return the operation without its values, and the event's value without its key."""
         op = OPERATIONS.get(event.what)
         if op is None:
             raise HistoryError(f"the keys model has no operation {event.what!r}; --model names another model")
         key, value = event.key, event.value
-        if keys_in_values:
+        if self._keys_in_values:
             if not is_pair(value):
                 raise HistoryError(f"{event.what} {value!r}: the other values are pairs of a key and a value")
             key, value = value
-        name = ONLY_KEY if key is None else text(key) or ""
-        if initial is not None and name not in begun:
-            begun.add(name)
-            yield _written_before(name, initial, -len(begun))
         who = ("nobody", identity) if event.client is None else event.client  # whoever is not named has no session
         made = Operation(
             identity,
-            clients.setdefault(who, len(clients)),
+            self._clients.setdefault(who, len(self._clients)),
             op,
-            name,
+            ONLY_KEY if key is None else self._text(key) or "",
             call_ns=event.call_ns,
             return_ns=event.return_ns,
             status=event.status,
             final=event.final and op == "get",
         )
-        error = error_name(event.error) if event.status == FAIL else ""
-        found_absent = error and initial is None and ABSENT.fullmatch(error)
-        if op == "get":
-            value = value if event.told else None  # what the call carried was not read
-            if found_absent and event.return_ns is not None:
-                made.status = OK
-            elif event.status == OK and value is None and absent is not None:
-                nil_reads += 1
-                continue
-            elif name in appended and isinstance(value, list):
-                raise HistoryError(
-                    f"{name!r} is read as a list, but append joins strings: record lists as transactions"
-                )
-            made.out = text(value, name)
-        elif op == "cas":
-            if not is_pair(value):
-                raise HistoryError(f"cas {value!r}: a cas needs an expected value and a new value")
-            made.expect, made.value = text(value[0], name), text(value[1], name)
-            made.ok = True if event.status == OK else None
+        return made, value
+
+    def complete(self, made: Operation, event: Event, value: Any) -> bool:
+        """Fill in what the operation wrote and read. Return False if it must be left out."""
+        if made.op == "get":
+            return self._complete_read(made, event, value if event.told else None)  # a call's value was not read
+        if made.op == "cas":
+            self._complete_cas(made, event, value)
+        elif made.op == "append":
+            self._appended.add(made.key)
+            made.value = as_text(value)
+        elif made.op == "put":
+            made.value = self._text(value, made.key)
+        return True
+
+    def omissions(self) -> Iterator[str]:
+        if count := self._unclear_refusals:
+            yield f"what {count} failed cas saw (if the value differed, name the error :precondition-failed)"
+        if count := self._nil_reads:
+            yield f"{plural(count, 'read')} of nil (if nil means that the key was absent, add --initial nil)"
+
+    def _complete_read(self, made: Operation, event: Event, value: Any) -> bool:
+        if event.status == FAIL and event.return_ns is not None and self._says_absent(error_name(event.error)):
+            made.status = OK
+        elif event.status == OK and value is None and self._absent is not None:
+            self._nil_reads += 1
+            return False
+        elif made.key in self._appended and isinstance(value, list):
+            raise HistoryError(
+                f"{made.key!r} is read as a list, but append joins strings: record lists as transactions"
+            )
+        made.out = self._text(value, made.key)
+        return True
+
+    def _complete_cas(self, made: Operation, event: Event, value: Any) -> None:
+        if not is_pair(value):
+            raise HistoryError(f"cas {value!r}: a cas needs an expected value and a new value")
+        made.expect, made.value = self._text(value[0], made.key), self._text(value[1], made.key)
+        made.ok = True if event.status == OK else None
+        if event.status == FAIL and (error := error_name(event.error)):
+            found_absent = self._says_absent(error)
             if COMPARED.fullmatch(error) or (found_absent and made.expect is not None):
                 made.status, made.ok, made.untold = OK, False, not found_absent
-            elif error and COMPARED.search(str(event.error).lower()):
-                unclear += 1
-        elif op == "append":
-            appended.add(name)
-            made.value = as_text(value)
-        elif op == "put":
-            made.value = text(value, name)
-        yield made
-    if unclear and omissions is not None:
-        omissions.append(f"what {unclear} failed cas saw (if the value differed, name the error :precondition-failed)")
-    if nil_reads and omissions is not None:
-        omissions.append(
-            f"{plural(nil_reads, 'read')} of nil (if nil means that the key was absent, add --initial nil)"
-        )
+            elif COMPARED.search(str(event.error).lower()):
+                self._unclear_refusals += 1
+
+    def _says_absent(self, error: str) -> bool:
+        return bool(error and self._initial is None and ABSENT.fullmatch(error))
+
+    def _text(self, value: Any, key: str | None = None) -> str | None:
+        try:
+            return None if key is not None and value == self._absent else self._texts.text(value, key)
+        except ValueError as error:
+            raise HistoryError(str(error)) from error
 
 
 class HeldAtFirst(JsonLines):

@@ -67,11 +67,19 @@ def explained_by_sessions(history: History, rows: Ints, order: Sequence[int]) ->
     left_out = steps.keys() - {step.row for step in writes} - {step.row for step in reads}
     if any(steps[row].required for row in left_out):
         return False
-    states = _states(writes)
-    latest_call = list(accumulate((step.call for step in writes), max))
-    if states is None or any(step.ret < call for step, call in zip(writes, latest_call, strict=True)):
+    if (states := _states(writes)) is None:
         return False
     known, _ = named_labels(list(steps.values()))
+    return _sessions_move_forward(history, writes, reads, states, known)
+
+
+def _sessions_move_forward(
+    history: History, writes: Sequence[Step], reads: Sequence[Step], states: Sequence[_State], known: frozenset[int]
+) -> bool:
+    """Whether each session can take its steps in turn, at places in `writes` that never go back."""
+    latest_call = list(accumulate((step.call for step in writes), max))
+    if any(step.ret < call for step, call in zip(writes, latest_call, strict=True)):
+        return False
     places: dict[Value, list[int]] = {}
     for place, (value, _) in enumerate(states):
         places.setdefault(value, []).append(place)

@@ -51,17 +51,11 @@ def _in_order(steps: Sequence[Step], versions: Mapping[int, int]) -> list[Step |
 
     None when some reply cannot be placed.
     """
-    version_of: dict[Value, int] = {}
-    writers: dict[Value, Step] = {}
-    for step in steps:
-        version = versions.get(step.row)
-        value = step.before if step.kind in (GET, FAILED_CAS) else step.value
-        if version is not None and value is not None and step.required:
-            version_of[value] = version
-        if step.kind not in (GET, FAILED_CAS, DELETE):
-            if step.value in writers:
-                return None  # a value written twice has no one version
-            writers[step.value] = step
+    writes = [step for step in steps if step.kind not in (GET, FAILED_CAS, DELETE)]
+    writers = {step.value: step for step in writes}
+    if len(writers) < len(writes):
+        return None  # a value written twice has no one version
+    version_of = _versions_of_values(steps, versions)
     placed: list[_Placed] = []
     for step in steps:
         is_read = step.kind in (GET, FAILED_CAS)
@@ -73,12 +67,27 @@ def _in_order(steps: Sequence[Step], versions: Mapping[int, int]) -> list[Step |
         elif step.required:
             return None
     _place_what_others_demand(placed, writers, version_of)
-    deleted = {versions.get(step.row) for step in steps if step.kind == DELETE and step.required}
-    absent = (versions.get(step.row) for step in steps if step.kind in (GET, FAILED_CAS) and step.before is None)
-    unclaimed = {version for version in absent if version is not None and version not in deleted}
-    placed += [((version, 0), 0, _Gap(version)) for version in unclaimed]
+    placed += [((version, 0), 0, _Gap(version)) for version in _unclaimed_deletes(steps, versions)]
     placed.sort(key=lambda entry: entry[:2])
     return [entry[2] for entry in placed]
+
+
+def _versions_of_values(steps: Sequence[Step], versions: Mapping[int, int]) -> dict[Value, int]:
+    """The version that replies name for each value that was written or read."""
+    version_of: dict[Value, int] = {}
+    for step in steps:
+        version = versions.get(step.row)
+        value = step.before if step.kind in (GET, FAILED_CAS) else step.value
+        if version is not None and value is not None and step.required:
+            version_of[value] = version
+    return version_of
+
+
+def _unclaimed_deletes(steps: Sequence[Step], versions: Mapping[int, int]) -> set[int]:
+    """The versions that readers of an absent key name, and no answered delete does."""
+    deleted = {versions.get(step.row) for step in steps if step.kind == DELETE and step.required}
+    absent = (versions.get(step.row) for step in steps if step.kind in (GET, FAILED_CAS) and step.before is None)
+    return {version for version in absent if version is not None and version not in deleted}
 
 
 def _place_what_others_demand(

@@ -16,7 +16,7 @@ Splitting a history by key first (P-compositionality) is the caller's work. What
 
 import time
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, cast
 
@@ -130,35 +130,8 @@ class _Searcher:
             growing.setdefault(part, []).append((below, above))
             self.grow_from.setdefault(below, []).append((part, above))
         for number, step in enumerate(self.steps):
-            bit, seen = 1 << number, self.seen[number]
-            needs: list[int] = []
-            brings: list[int] = []
-            if step.other:
-                self.refusals |= bit
-                self.refused_at[seen] = self.refused_at.get(seen, 0) | bit
-                self.interested[seen] = self.interested.get(seen, 0) | bit
-            elif step.kind in (GET, FAILED_CAS):
-                needs = [seen]
-                if seen == ABSENT and step.label in self.known:
-                    self.named_readers[step.label or 0] = self.named_readers.get(step.label or 0, 0) | bit
-                else:
-                    self.readers[seen] = self.readers.get(seen, 0) | bit
-            elif step.kind == CAS:
-                needs, brings = [seen], [self.written[number]]
-                self.swaps[seen] = self.swaps.get(seen, 0) | bit
-            elif step.kind == PUT:
-                brings = [self.written[number]]
-                self.puts |= bit
-            elif step.kind == DELETE:
-                brings = [ABSENT]
-                self.deletes |= bit
-            else:
-                part = cast(Text, self.tokens[number])
-                self.appends[part] = self.appends.get(part, 0) | bit
-                needs = [below for below, _ in growing.get(part, ())]
-                brings = [above for _, above in growing.get(part, ())]
-                if not needs:
-                    self.unseen_appends |= bit
+            bit = 1 << number
+            needs, brings = self.classify(number, growing)
             for state in needs:
                 self.interested[state] = self.interested.get(state, 0) | bit
             if len(needs) == 1 and step.required and (step.kind != APPEND or self.tokens[number] in self.states.bound):
@@ -170,6 +143,42 @@ class _Searcher:
         labels = [step.label for step in self.steps if step.kind == DELETE and step.label is not None]
         if len(set(labels)) < len(labels):  # two replies of one tombstone: the second asks whether it still stands
             self.interested[ABSENT] = self.interested.get(ABSENT, 0) | self.deletes
+
+    def classify(self, number: int, growing: Mapping[Text, list[tuple[int, int]]]) -> tuple[list[int], list[int]]:
+        """Enter a step in the table of its kind. Return the states that it can start from, and those that it leads to.
+
+        `growing` has, for each appended text, the states before and after it.
+        """
+        step, bit, seen = self.steps[number], 1 << number, self.seen[number]
+        needs: list[int] = []
+        brings: list[int] = []
+        if step.other:
+            self.refusals |= bit
+            self.refused_at[seen] = self.refused_at.get(seen, 0) | bit
+            self.interested[seen] = self.interested.get(seen, 0) | bit
+        elif step.kind in (GET, FAILED_CAS):
+            needs = [seen]
+            if seen == ABSENT and step.label in self.known:
+                self.named_readers[step.label or 0] = self.named_readers.get(step.label or 0, 0) | bit
+            else:
+                self.readers[seen] = self.readers.get(seen, 0) | bit
+        elif step.kind == CAS:
+            needs, brings = [seen], [self.written[number]]
+            self.swaps[seen] = self.swaps.get(seen, 0) | bit
+        elif step.kind == PUT:
+            brings = [self.written[number]]
+            self.puts |= bit
+        elif step.kind == DELETE:
+            brings = [ABSENT]
+            self.deletes |= bit
+        else:
+            part = cast(Text, self.tokens[number])
+            self.appends[part] = self.appends.get(part, 0) | bit
+            needs = [below for below, _ in growing.get(part, ())]
+            brings = [above for _, above in growing.get(part, ())]
+            if not needs:
+                self.unseen_appends |= bit
+        return needs, brings
 
     def run(self, max_steps: int, max_states: int, deadline: float | None, clock: Callable[[], float]) -> SearchResult:
         lacking = (state for state in self.dependent if state != ABSENT and not self.bringing.get(state))
@@ -282,13 +291,8 @@ class _Searcher:
             return self.in_order(found)
         if gone >> first & 1:
             add(first, done | gone, Place(UNSEEN, None, labels))
-        if refusals:  # any other value will do for them
-            for number in self.distinct(self.unseen_appends & waiting):
-                add(number, done | 1 << number, Place(UNSEEN, None, labels))
-        for part in self.partly_seen:
-            if (state, part) not in self.states.grow:
-                for number in self.distinct(self.appends[part] & waiting & (~0 if refusals else self.required)):
-                    add(number, done | 1 << number, Place(UNSEEN, None, labels))
+        for number in self.appends_out_of_sight(state, waiting, refusals):
+            add(number, done | 1 << number, Place(UNSEEN, None, labels))
         for number in self.distinct(self.puts & waiting & ~gone):
             add(number, done | gone | 1 << number, Place(self.written[number], None, labels))
         for number in self.distinct(self.deletes & waiting & ~gone):
@@ -296,6 +300,14 @@ class _Searcher:
             for to in self.deleted(self.steps[number], place):
                 add(number, done | bit if to is place else done | gone | bit, to)
         return self.in_order(found)
+
+    def appends_out_of_sight(self, state: int, waiting: int, refusals: int) -> Iterator[int]:
+        """The appends that can lead from here to a list that nobody saw. `refusals`: the failed cas still open."""
+        if refusals:  # any other value will do for them
+            yield from self.distinct(self.unseen_appends & waiting)
+        for part in self.partly_seen:
+            if (state, part) not in self.states.grow:
+                yield from self.distinct(self.appends[part] & waiting & (~0 if refusals else self.required))
 
     @staticmethod
     def in_order(found: list[tuple[tuple[int, int], int, Place, bool]]) -> list[tuple[int, Place, bool]]:

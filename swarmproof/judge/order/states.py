@@ -8,7 +8,7 @@ written twice.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 
 from swarmproof.judge.history import APPEND, CAS, FAILED_CAS, GET, PUT, Value, as_bytes
@@ -67,22 +67,13 @@ class States:
         bases = {self.text(step.value) for step in steps if step.kind in (PUT, CAS)}
         ways_in: dict[int, list[tuple[int, Text]]] = {}
         from_base: set[int] = {ABSENT}
-        ordered: list[Text] = sorted(value for value in seen if value is not None)
-        before: Text = ordered[0][:0] if ordered else ""
+        before: Text = b"" if self._bytes else ""
         at: dict[int, int] = {}  # length -> state, of the prefixes of the longest list looked at last
-        shorter: list[Text] = []
-        for number, value in enumerate(ordered):
-            shorter.append(value)
-            if number + 1 < len(ordered) and ordered[number + 1].startswith(value):  # type: ignore[arg-type]
-                continue
+        for value, shorter in _longest_lists(seen):
             shared = common_length(before, value)
             at = {length: state for length, state in at.items() if length <= shared}
             begins, steps_up = _take_apart(value, bases, appends)
-            useful = {len(short) for short in shorter} | set(at)
-            for length, _, longer in reversed(steps_up):
-                if longer in useful:
-                    useful.add(length)
-            for length in sorted(useful & (begins | {longer for _, _, longer in steps_up})):
+            for length in _useful_lengths({*map(len, shorter), *at}, begins, steps_up):
                 if length not in at:
                     at[length] = next(self._numbers)
                 if length in begins:
@@ -91,15 +82,21 @@ class States:
             for short in shorter:
                 if len(short) in at:
                     self._number[short] = at[len(short)]
-            for length, part, longer in steps_up:
-                low, high = ABSENT if length < 0 else at.get(length), at.get(longer)
-                if low is not None and high is not None and (low, part) not in self.grow:
-                    self.grow[low, part] = high
-                    if low != high:
-                        ways_in.setdefault(high, []).append((low, part))
-            before, shorter = value, []
+            self._connect(steps_up, at, ways_in)
+            before = value
         sure = [self._number.get(value, IMPOSSIBLE) for value, required in seen.items() if required]
         self._bind(sure, ways_in, from_base, appends)
+
+    def _connect(
+        self, steps_up: list[tuple[int, Text, int]], at: dict[int, int], ways_in: dict[int, list[tuple[int, Text]]]
+    ) -> None:
+        """Enter the appends between the prefixes of one list. `at` has their states by length."""
+        for length, part, longer in steps_up:
+            low, high = ABSENT if length < 0 else at.get(length), at.get(longer)
+            if low is not None and high is not None and (low, part) not in self.grow:
+                self.grow[low, part] = high
+                if low != high:
+                    ways_in.setdefault(high, []).append((low, part))
 
     def _bind(
         self,
@@ -128,6 +125,26 @@ class States:
             for place, above in self.grow.items()
             if place[1] not in self.bound or place in needed[place[1]]
         }
+
+
+def _longest_lists(values: Iterable[Value]) -> Iterator[tuple[Text, list[Text]]]:
+    """In sorted order, each list that begins no other one, with itself and its prefixes among those since the last."""
+    ordered: list[Text] = sorted(value for value in values if value is not None)
+    shorter: list[Text] = []
+    for number, value in enumerate(ordered, 1):
+        shorter.append(value)
+        if number == len(ordered) or not ordered[number].startswith(value):  # type: ignore[arg-type]
+            yield value, shorter
+            shorter = []
+
+
+def _useful_lengths(wanted: set[int], begins: set[int], steps_up: list[tuple[int, Text, int]]) -> list[int]:
+    """The lengths of a list's prefixes that can have been written, and are `wanted` or grow into one that is."""
+    useful = set(wanted)
+    for length, _, longer in reversed(steps_up):
+        if longer in useful:
+            useful.add(length)
+    return sorted(useful & (begins | {longer for _, _, longer in steps_up}))
 
 
 def _take_apart(

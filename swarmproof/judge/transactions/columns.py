@@ -191,11 +191,7 @@ def read_transactions(events: Iterable[Event]) -> Transactions:
                 f"transaction {len(status)} is not a list of [what, key, value]: {shown} ({error})"
             ) from error
         put_end(len(step_key))
-    strangers: dict[Any, int] = {}
-    order = [
-        [elements[one] if one in elements else -1 - strangers.setdefault(one, len(strangers)) for one in seen]
-        for seen in longest
-    ]
+    order, strangers = _numbered(longest, elements)
     transaction = np.repeat(np.arange(len(status)), np.diff(np.asarray(steps_until), prepend=0))
     key_of, value_of = np.asarray(step_key), np.asarray(step_value)
     reads, appends = np.flatnonzero(value_of >= 0), np.flatnonzero(value_of < 0)
@@ -210,6 +206,16 @@ def read_transactions(events: Iterable[Event]) -> Transactions:
         incompatible,
         list(keys),
         list(elements),
-        list(strangers),
+        strangers,
         final,
     )
+
+
+def _numbered(lists: list[list[Any]], elements: dict[Any, int]) -> tuple[list[list[int]], list[Any]]:
+    """Return the lists with numbers for their elements, and the elements that nobody appended."""
+    strangers: dict[Any, int] = {}
+    order = [
+        [elements[one] if one in elements else -1 - strangers.setdefault(one, len(strangers)) for one in seen]
+        for seen in lists
+    ]
+    return order, list(strangers)
