@@ -118,12 +118,12 @@ class Case:
         self.fault_periods = [FaultPeriod.of(fault) for fault in self.faults if fault.took_effect]
         self.hit_members = {name for fault in self.faults if fault.took_effect for name in fault.members}
         self.all_leaders = leaders or []
-        self.clients = Clients(facts or {}, ())
+        self.facts = facts or {}
+        self.clients = Clients(self.facts, ())
         #: The leaders of the cluster that the users addressed, in the order of time.
-        self.leaders = [leader for leader in leaders or () if leader.cluster not in self.clients.other_clusters]
+        self.leaders = [leader for leader in self.all_leaders if leader.cluster not in self.clients.other_clusters]
         self.latency = latency
         self.protocol = protocol
-        self.facts = facts or {}
         #: By process on another machine: its operations' intervals have been widened by so much on both sides.
         self.clock_errors_ns = clock_errors_ns or {}
         self.limits = limits or Limits()

@@ -189,25 +189,13 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     of_keys = _run_checks(_OF_KEYS, case)
     if not needs_final_reads and not case.outline.final.any():
         of_keys = [check for check in of_keys if check.name != durability.NAME]
-    by_workload = {}
-    for name in case.workloads:
-        found = of_keys
-        if name != KEYS:
-            found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
-            found = [gaps.with_history_damage(check, case.damage) for check in found]
-        found = [gaps.with_tolerated_workers(check, case) for check in found]
-        by_workload[name] = [with_loss_times(case.read_back.apply_to(check, name), case) for check in found]
+    by_workload = {name: _assess_workload(case, name, of_keys) for name in case.workloads}
     verdict = verdict_on_claims(by_workload, case.stated)
     answered = {check.name for check in verdict.checks}
     if LEDGER in by_workload:  # it covers both, so "not applicable" would mislead
         answered |= {durability.NAME, duplicates.NAME}
     checks = [*verdict.assessments, *(check for check in of_keys if check.name not in answered)]
-    if of_run is None:
-        checks += assess_run(case)
-    else:
-        checks += map(assessment_of, of_run)
-        if all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
-            checks += _run_checks([records.assess], case)
+    checks += assess_run(case) if of_run is None else _imported(of_run, case)
     if case.protocol is None:  # a history: most questions are not asked at all
         checks = [check for check in checks if check.verdict != NOT_APPLICABLE] or [linearizability.assess(case)]
     checks.sort(key=lambda check: (check.name != records.NAME, check.name != protocol.NAME))
@@ -219,6 +207,22 @@ def verdict_of(case: Case, of_run: list[Check] | None = None, *, needs_final_rea
     verdict.harness_kinds = _harness_kinds(case, verdict.harness_problems)
     verdict.omissions += [*(case.read_back.omissions if by_workload else ()), *case.scope_limits()]
     return verdict
+
+
+def _assess_workload(case: Case, name: str, of_keys: list[Assessment]) -> list[Assessment]:
+    found = of_keys
+    if name != KEYS:
+        found = [_with_rulings(check, case) for check in beside_keys.assess(case, name)]
+        found = [gaps.with_history_damage(check, case.damage) for check in found]
+    found = [gaps.with_tolerated_workers(check, case) for check in found]
+    return [with_loss_times(case.read_back.apply_to(check, name), case) for check in found]
+
+
+def _imported(of_run: Sequence[Check], case: Case) -> list[Assessment]:
+    checks = list(map(assessment_of, of_run))
+    if all(check.name != records.NAME for check in of_run):  # an export's header can be damaged by itself
+        checks += _run_checks([records.assess], case)
+    return checks
 
 
 def _harness_kinds(case: Case, problems: Sequence[str]) -> dict[str, str]:

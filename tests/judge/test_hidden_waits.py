@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks import generator
-from swarmproof.judge.checks.load.account import describe_schedules
+from swarmproof.judge.checks.load.summary import describe_schedules
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore

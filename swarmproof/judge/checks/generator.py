@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from swarmproof.core.message import SEE_REQUESTS, Message
@@ -40,7 +41,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import VALID, Examined, grouped, lasting, plural
 from swarmproof.judge.weighing import apply_rulings
 from swarmproof.records.measurements.evidence import LATE_UNMEASURED
-from swarmproof.records.measurements.latency import SERVICE
+from swarmproof.records.measurements.latency import SERVICE, LatencyStore
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
@@ -56,75 +57,134 @@ _REASONS_NAMED = 3
 _PATHS_NAMED = 10
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Delivery:
+    """How far the generator sent what was due, and on time."""
+
+    #: The dropped arrivals of the common rate, without those of classes with a `Load`.
+    dropped: int
+    #: Not empty if outages explain the dropped arrivals.
+    drops_in_outages: list[Observation]
+    #: Whether arrivals waited for the rows of a queue.
+    lacks_rows: bool
+    #: The arrivals that the workers issued beyond those that were due; negative if they issued fewer.
+    surplus: int
+    #: Describes the users that a call blocked, or "".
+    blocked: str
+    long_stalls: int
+    #: The generator's share of the response times, if that is large.
+    lateness_share: float | None
+
+
 def assess(case: Case) -> Assessment | None:
     """The load generator dropped nothing, had what it needed, was not the bottleneck itself, and lost no worker."""
     load = case.info.load
     if not load:
         return None
-    lost, dropped, lag_s = load.lost_workers, load.dropped or 0, load.hub_lag_p99_s
-    evidence: dict[str, Any] = {"lost_workers": len(lost), "dropped": load.all_dropped, "hub_lag_p99_s": lag_s}
-    evidence |= load.generator_figures()
-    sizing = size_load(load, case.latency, has_faults=bool(case.faults))
-    troubles = _shortages(case, evidence)
-    in_outages = drops_in_outages(case) if load.all_dropped > 0 else []
-    lacks_rows = load.profile.common is not None and is_held_by_queue(case, load.profile.common)
-    if dropped > 0 and not (in_outages or lacks_rows):
-        counted = (load.issued or 0) + dropped + (load.unissued or 0)
-        due = plural(max(load.due or 0, counted), load.rate_counts.removesuffix("s"))
-        troubles.append(missed_arrivals(case, sizing, f"{grouped(dropped)} of {due} could not start in time"))
-    if load.rate_counts == TASKS and not lacks_rows:
-        troubles += _of_tasks(case)
-    elif load.profile.class_groups:
-        troubles += _of_unmeasured_lateness(case)
-    found = [*(() if lacks_rows else _of_backlog(case, sizing)), *in_outages, *_of_workers(load, case.info.ending)]
-    not_checked = []
-    if load.unsent_files:
-        troubles.append(
-            Message(
-                f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
-                f"add what they need to [load]: files = {json.dumps(list(load.unsent_files), ensure_ascii=False)}",
-            )
-        )
-    if load.unfetched_files:
-        not_checked.append(f"files that remote workers wrote, which are not fetched: {_some(load.unfetched_files)}")
-    if surplus := surplus_arrivals(load):
-        evidence["surplus_arrivals"] = surplus
-        counts = (
-            f"the workers issued {grouped(load.issued or 0)} {load.rate_counts} where {grouped(load.due or 0)} were due"
-        )
-        if surplus < 0 and load.planned_users:  # the workers changed
-            is_different = -surplus > MAX_MISSING_SHARE * (load.due or 0)
-            found.append(Observation(DIFFERENT_LOAD if is_different else UNEVEN_LOAD, "", counts))
-        elif surplus < 0:
-            troubles.append(Message(counts))
-        else:
-            why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
-            not_checked.append(f"the requested rate, which was exceeded: {counts}{why}")
-            found.append(Observation(SURPLUS_ARRIVALS, "", counts))
-    if case.latency is not None and (blocked := blocked_text(case.latency.evidence)):
-        evidence["blocked_users"] = sum(count for count, _ in case.latency.evidence.blocked.values())
-        not_checked.append(blocked)
-    if stalls := long_stalls(case.latency):
-        evidence["long_stalls"] = len(stalls)
-    if late := case.latency and large_lateness(case.latency.measured()):
-        evidence["lateness_share"] = round(late.share, 2)
-    reason = _punctuality(load, len(stalls), is_often_late=bool(late))
-    if advice := load.generator_advice:
-        reason = f"no arrival was dropped{'' if lost else ' and no worker lost'}, but {advice}"
-    if in_outages:
-        drops = f"{plural(dropped, 'arrival')} that an outage kept from being sent"
-        reason = f"the generator dropped only {drops}" + (f", but {advice}" if advice else "")
-        not_checked.append(f"the response times of {drops}")
-    if lacks_rows:
-        reason = "arrivals waited for the rows of a queue, which the check `load` judges"
-    elif load.all_dropped > dropped and not in_outages:
-        reason = "classes with a Load dropped arrivals, which the check `load` reports"
+    delivery, sizing = _delivery(case), size_load(load, case.latency, has_faults=bool(case.faults))
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
-    lag = _lag(case.info, sizing)
-    observations = (*(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in troubles), *lag, *found)
-    finding = Finding.of(NAME, VALID, reason)
-    result = Assessment(NAME, [finding], evidence, examined=_examined(case), not_checked=tuple(not_checked))
+    observations = (
+        *(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in _troubles(case, delivery, sizing)),
+        *_lag(case.info, sizing),
+        *(() if delivery.lacks_rows else _of_backlog(case, sizing)),
+        *delivery.drops_in_outages,
+        *_of_workers(load, case.info.ending),
+        *_of_surplus(load, delivery.surplus),
+    )
+    finding, not_checked = Finding.of(NAME, VALID, _reason(load, delivery)), tuple(_not_checked(load, delivery))
+    result = Assessment(NAME, [finding], _evidence(case, delivery), examined=_examined(case), not_checked=not_checked)
     return apply_rulings(result, Accounting(case).rule_on(observations))
+
+
+def _delivery(case: Case) -> _Delivery:
+    load, latency = case.info.load, case.latency
+    late = large_lateness(latency.measured()) if latency else None
+    return _Delivery(
+        dropped=load.dropped or 0,
+        drops_in_outages=drops_in_outages(case) if load.all_dropped > 0 else [],
+        lacks_rows=load.profile.common is not None and is_held_by_queue(case, load.profile.common),
+        surplus=surplus_arrivals(load),
+        blocked=blocked_text(latency.evidence) if latency is not None else "",
+        long_stalls=len(long_stalls(latency)),
+        lateness_share=late.share if late else None,
+    )
+
+
+def _troubles(case: Case, delivery: _Delivery, sizing: Sizing) -> Iterator[Message]:
+    """Describe each way, other than lag, in which the generator failed to send or to measure the load."""
+    load = case.info.load
+    yield from _shortages(case)
+    if delivery.dropped > 0 and not (delivery.drops_in_outages or delivery.lacks_rows):
+        counted = (load.issued or 0) + delivery.dropped + (load.unissued or 0)
+        due = plural(max(load.due or 0, counted), load.rate_counts.removesuffix("s"))
+        yield missed_arrivals(case, sizing, f"{grouped(delivery.dropped)} of {due} could not start in time")
+    if load.rate_counts == TASKS and not delivery.lacks_rows:
+        yield from _of_tasks(case)
+    elif load.profile.class_groups:
+        yield from _of_unmeasured_lateness(case)
+    if load.unsent_files:
+        yield Message(
+            f"the workers looked for {_some(load.unsent_files)}, which this machine has and they were not sent",
+            f"add what they need to [load]: files = {json.dumps(list(load.unsent_files), ensure_ascii=False)}",
+        )
+    if delivery.surplus < 0 and not load.planned_users:
+        yield Message(_issued_and_due(load))
+
+
+def _of_surplus(load: LoadInfo, surplus: int) -> Iterator[Observation]:
+    if surplus > 0:
+        yield Observation(SURPLUS_ARRIVALS, "", _issued_and_due(load))
+    elif surplus < 0 and load.planned_users:  # the workers changed
+        is_different = -surplus > MAX_MISSING_SHARE * (load.due or 0)
+        yield Observation(DIFFERENT_LOAD if is_different else UNEVEN_LOAD, "", _issued_and_due(load))
+
+
+def _issued_and_due(load: LoadInfo) -> str:
+    return f"the workers issued {grouped(load.issued or 0)} {load.rate_counts} where {grouped(load.due or 0)} were due"
+
+
+def _evidence(case: Case, delivery: _Delivery) -> dict[str, Any]:
+    load, known = case.info.load, (case.latency or LatencyStore()).evidence
+    always = {"lost_workers": len(load.lost_workers), "dropped": load.all_dropped, "hub_lag_p99_s": load.hub_lag_p99_s}
+    if_any = {
+        "idle_users": dict(known.idle),
+        "refused_by_this_machine": dict(known.refused),
+        "surplus_arrivals": delivery.surplus,
+        "blocked_users": sum(count for count, _ in known.blocked.values()) if delivery.blocked else 0,
+        "long_stalls": delivery.long_stalls,
+        "lateness_share": round(delivery.lateness_share or 0, 2),
+    }
+    return {**always, **load.generator_figures(), **{name: value for name, value in if_any.items() if value}}
+
+
+def _not_checked(load: LoadInfo, delivery: _Delivery) -> Iterator[str]:
+    if load.unfetched_files:
+        yield f"files that remote workers wrote, which are not fetched: {_some(load.unfetched_files)}"
+    if delivery.surplus > 0:
+        why = ", and a worker's share was reassigned while it was cut off" if load.returned_workers else ""
+        yield f"the requested rate, which was exceeded: {_issued_and_due(load)}{why}"
+    if delivery.blocked:
+        yield delivery.blocked
+    if delivery.drops_in_outages:
+        yield f"the response times of {_kept_by_outage(delivery.dropped)}"
+
+
+def _reason(load: LoadInfo, delivery: _Delivery) -> str:
+    """Return the sentence for a generator against which nothing counts."""
+    advice = load.generator_advice
+    if delivery.lacks_rows:
+        return "arrivals waited for the rows of a queue, which the check `load` judges"
+    if delivery.drops_in_outages:
+        return f"the generator dropped only {_kept_by_outage(delivery.dropped)}" + (f", but {advice}" if advice else "")
+    if load.all_dropped > delivery.dropped:
+        return "classes with a Load dropped arrivals, which the check `load` reports"
+    if advice:
+        return f"no arrival was dropped{'' if load.lost_workers else ' and no worker lost'}, but {advice}"
+    return _punctuality(load, delivery.long_stalls, is_often_late=delivery.lateness_share is not None)
+
+
+def _kept_by_outage(dropped: int) -> str:
+    return f"{plural(dropped, 'arrival')} that an outage kept from being sent"
 
 
 def _punctuality(load: LoadInfo, stalls: int, *, is_often_late: bool) -> str:
@@ -258,19 +318,17 @@ def _examined(case: Case) -> Examined:
     return Examined(sum(case.latency.outcomes()[:3]), "requests", from_s=0.0, to_s=round(span.end_s - span.begin_s, 3))
 
 
-def _shortages(case: Case, evidence: dict[str, Any]) -> list[Message]:
+def _shortages(case: Case) -> list[Message]:
     """Describe the users that could not run, and the resources that this machine ran out of."""
     if case.latency is None:
         return []
     known = case.latency.evidence
     shortages = []
     if known.idle:
-        evidence["idle_users"] = dict(known.idle)
         why = "; ".join(list(known.idle)[:_REASONS_NAMED])
         text = f"{grouped(known.idle.total())} users never ran ({why})"
         shortages.append(Message(text, "remove that obstacle, or use fewer users", details=text))
     if known.refused:
-        evidence["refused_by_this_machine"] = dict(known.refused)
         what = " and ".join(
             f"{name} {'once' if count == 1 else f'{grouped(count)} times'}"
             for name, count in known.refused.most_common()

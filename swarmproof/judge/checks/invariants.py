@@ -2,8 +2,8 @@
 
 import json
 import re
-from collections.abc import Iterable
-from dataclasses import replace
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any, Final
@@ -18,6 +18,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Examined, grouped
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
+from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.invariants import BLIND, HELD, UNTESTED_INVARIANTS, VIOLATED, WORKER_ONLY_STATE
@@ -32,6 +33,23 @@ lazy from swarmproof.judge.checks.consistency import beside_keys
 _FEW: Final = 3
 #: The end of an object's path: a number, or a long hexadecimal id.
 _ID: Final = re.compile(r"(/\d+|/[\da-f-]{16,})?/?$")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Attempts:
+    """What came of the requests that may have changed something. In a load that only reads, these are its reads."""
+
+    are_writes: bool
+    #: The counts by name. Each name either never succeeded, is doubtful, or works.
+    sent: dict[str, int]
+    failed: list[str]
+    #: The names whose successes were all redirected to pages that may stand for a refusal, with those pages.
+    doubtful: dict[str, set[str]]
+    working: set[str]
+    #: The working names that were always redirected to a new object, or to a page that an invariant reads.
+    to_results: set[str]
+    #: The pages that the invariants read.
+    pages: set[str]
 
 
 def assess(case: Case) -> list[Assessment]:
@@ -60,49 +78,82 @@ def _with_load(check: Assessment, case: Case, stalled: list[str]) -> Assessment:
 
 def _gaps_in_load(case: Case) -> tuple[Message | None, str]:
     """Return why the load may have changed nothing; or else, as the second text, which part of it did not work."""
-    latency, effects = case.latency, case.info.load_effects
-    if latency is None:
+    if case.latency is None:
         return None, ""
+    attempts, effects = _attempts(case, case.latency), case.info.load_effects
+    if _is_tested(attempts, effects) or not attempts.sent or _has_recorded_changes(case):
+        return None, _untested_part(attempts, effects)
+    return _why_untested(attempts), ""
+
+
+def _attempts(case: Case, latency: LatencyStore) -> _Attempts:
     rows = {name: latency.outcomes(name) for name in sorted(latency.rows_in(Role.REQUEST) or latency.operations())}
-    writes = _writes_among(rows, effects)
-    # A load that only reads has been tested if a read succeeded.
+    writes = _writes_among(rows, case.info.load_effects)
     sent = {name: count for name in writes or rows if (count := sum(rows[name][:3]))}
     failed = [name for name in sent if not rows[name][0]]
-    declared = [pattern for entry in case.info.invariants for pattern in entry.redirects]
-    diverted = {
+    diverted = _always_diverted({name: rows[name][0] for name in sent}, latency, case.info.invariants)
+    pages = {page for entry in case.info.invariants for page in entry.pages}
+    to_results = {name for name, paths in diverted.items() if paths & pages or _are_new_objects(paths)}
+    doubtful = {name: paths for name, paths in diverted.items() if name not in to_results}
+    return _Attempts(
+        are_writes=bool(writes),
+        sent=sent,
+        failed=failed,
+        doubtful=doubtful,
+        working=sent.keys() - {*failed, *doubtful},
+        to_results=to_results,
+        pages=pages,
+    )
+
+
+def _always_diverted(
+    successes: Mapping[str, int], latency: LatencyStore, invariants: Iterable[InvariantOutcome]
+) -> dict[str, set[str]]:
+    """Return the destinations of the names whose successes were all redirected, unless an invariant declares one."""
+    declared = [pattern for entry in invariants for pattern in entry.redirects]
+    return {
         name: paths
-        for name in sent
-        if 0 < rows[name][0] <= latency.evidence.diverted[name]
+        for name, count in successes.items()
+        if 0 < count <= latency.evidence.diverted[name]
         for paths in [latency.evidence.diverted_to.get(name, set())]
         if not any(fnmatchcase(path, pattern) for path in paths for pattern in declared)
     }
-    pages = {page for entry in case.info.invariants for page in entry.pages}
-    to_results = {name for name, paths in diverted.items() if paths & pages or _are_new_objects(paths)}
-    doubtful = [name for name in diverted if name not in to_results]
-    working = sent.keys() - {*failed, *doubtful}
-    if effects is None or not writes:
-        is_tested = bool(working)
-    else:  # those that work may be logins or searches
-        has_results = bool(working & {*to_results, *effects.creating})
-        failures = [sent[name] for name in failed]
-        is_chance = max(failures, default=0) <= _FEW and 2 * sum(failures) < sum(sent[name] for name in working)
-        is_tested = (is_chance and (has_results or not doubtful)) or _has_update(working, effects, pages)
-        if effects.has_changed_pages and (working or doubtful):
-            is_tested, doubtful = True, doubtful if working else []
-    if is_tested or not sent or _has_recorded_changes(case):
-        names = ", ".join([*failed, *doubtful][:3])
-        how = "failed or was redirected each time" if doubtful else "never succeeded"
-        return None, f"invariants under {names}, which {how}" if names and writes else ""
-    if doubtful:
-        path = shown_page(min(diverted[doubtful[0]], default=""))
+
+
+def _is_tested(attempts: _Attempts, effects: LoadEffects | None) -> bool:
+    """Whether the requests put the invariants to the test. A success is not enough: it may be a login or a search."""
+    working = attempts.working
+    if effects is None or not attempts.are_writes:
+        return bool(working)
+    if effects.has_changed_pages and (working or attempts.doubtful):
+        return True
+    has_results = bool(working & {*attempts.to_results, *effects.creating})
+    failures = [attempts.sent[name] for name in attempts.failed]
+    is_chance = max(failures, default=0) <= _FEW and 2 * sum(failures) < sum(attempts.sent[name] for name in working)
+    return (is_chance and (has_results or not attempts.doubtful)) or _has_update(working, effects, attempts.pages)
+
+
+def _untested_part(attempts: _Attempts, effects: LoadEffects | None) -> str:
+    """Return a line for `not_checked` about the writes that did not work, or ""."""
+    # If nothing else worked, then the redirected requests made the change.
+    have_worked = effects is not None and effects.has_changed_pages and not attempts.working
+    doubtful = () if have_worked else attempts.doubtful
+    names = ", ".join([*attempts.failed, *doubtful][:3])
+    how = "failed or was redirected each time" if doubtful else "never succeeded"
+    return f"invariants under {names}, which {how}" if names and attempts.are_writes else ""
+
+
+def _why_untested(attempts: _Attempts) -> Message:
+    if attempts.doubtful:
+        name, paths = next(iter(attempts.doubtful.items()))
+        path = shown_page(min(paths, default=""))
         remedy = f'if that is the page for a success, add redirects=["{path}"] to @invariant' if path else ""
-        text = f"{doubtful[0]} was always redirected to {path or 'another page'}, and no change was seen"
-        return Message(text, remedy), ""
-    if working:
-        remedy = f"if {min(working)} changes what it reads, add --tolerate refusals"
-        return Message(f"{failed[0]} never succeeded, and no change was seen", remedy), ""
-    total = grouped(sum(sent.values()))
-    return Message(f"no {'write' if writes else 'request'} succeeded ({total} failed, such as {failed[0]})"), ""
+        return Message(f"{name} was always redirected to {path or 'another page'}, and no change was seen", remedy)
+    if attempts.working:
+        remedy = f"if {min(attempts.working)} changes what it reads, add --tolerate refusals"
+        return Message(f"{attempts.failed[0]} never succeeded, and no change was seen", remedy)
+    what, total = "write" if attempts.are_writes else "request", grouped(sum(attempts.sent.values()))
+    return Message(f"no {what} succeeded ({total} failed, such as {attempts.failed[0]})")
 
 
 def _writes_among(names: Iterable[str], effects: LoadEffects | None) -> list[str]:

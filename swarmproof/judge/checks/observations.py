@@ -1,8 +1,8 @@
 """The check `observations`: what the run's processes reported as abnormal, and failed requests."""
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from typing import Final
+from collections.abc import Collection, Iterator, Sequence, Set
+from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import LOWER_LOAD
@@ -34,6 +34,19 @@ _MOST: Final = 0.5
 _OUTSIDE: Final = "outside the faults and the time allowed for recovery"
 
 
+class _Failures(NamedTuple):
+    """The failed requests of the names that no limit or tolerance covers, without connection attempts."""
+
+    #: After the warm-up: all of them, those that no fault explains, and the requests of every name.
+    failed: int
+    outside_faults: int
+    requests: int
+    #: Those of the warm-up that no fault explains. No limit covers the warm-up.
+    in_warm_up: int
+    #: The names that have unexplained failures in either period.
+    names: list[str]
+
+
 def assess(case: Case) -> Assessment | None:
     """Return None if nothing was observed. The rules make the verdict worse where they have to."""
     observations = (*(one for one in case.observations if one.kind not in services.KINDS), *failed_requests(case))
@@ -59,49 +72,74 @@ def _unused_tolerances(case: Case) -> tuple[Observation, ...]:
 
 def failed_requests(case: Case) -> Iterator[Observation]:
     """Count the failed requests that no fault, `fail_ratio` threshold or tolerance for their name accounts for."""
-    if case.latency is None:
+    if (latency := case.latency) is None:
         return
-    latency, accounting = case.latency.measured(), Accounting(case)
-    tolerated = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
-    if only_holds(case.latency):  # these failures are its dropped connections
-        tolerated |= {name for name in case.latency.rows_in(Role.PUSH) if name.partition(" ")[2] == LISTEN}
-    attempts = case.latency.rows_in(Role.CONNECT)
+    accounting = Accounting(case)
+    tolerated = _tolerated_names(latency, accounting)
     limited = limited_failures(case) | tolerated
-    untolerated = [name for name in case.latency.operations() if name not in tolerated and name not in attempts]
-    names = [name for name in latency.operations() if limited.isdisjoint((name, None)) and name not in attempts]
-    outside = _outside_faults(latency, names, accounting)
-    later = {name: _outside_faults(latency, [name], accounting) for name in untolerated}
-    # No threshold covers the warm-up.
-    early = {name: _outside_faults(case.latency, [name], accounting) - later[name] for name in untolerated}
-    step = _step_for(
-        case.latency, [name for name in untolerated if early[name] > 0 or (later[name] > 0 and name in names)]
-    )
-    if (in_warm_up := sum(early.values())) > 0 >= outside:
-        yield Observation(FAILED_REQUESTS, "", f"{plural(in_warm_up, 'request')} failed in the warm-up", next_step=step)
-    yield from _of_listeners(case.latency.listeners, limited)
-    yield from _of_breakers(latency, limited, accounting)
-    if refused := _outside_faults(case.latency, [name for name in attempts if name not in limited], accounting):
-        where = f" {_OUTSIDE}" if accounting.windows else ""
-        text = f"{plural(refused, 'connection attempt')} failed{where}"
-        yield Observation(
-            FAILED_REQUESTS, "", text, next_step=LOWER_LOAD if is_overloaded(case.latency, attempts) else ""
-        )
+    failures = _count_failures(latency, accounting, tolerated, limited)
+    step = _step_for(latency, failures.names)
+    if failures.in_warm_up > 0 >= failures.outside_faults:
+        text = f"{plural(failures.in_warm_up, 'request')} failed in the warm-up"
+        yield Observation(FAILED_REQUESTS, "", text, next_step=step)
+    yield from _of_listeners(latency.listeners, limited)
+    yield from _of_breakers(latency.measured(), limited, accounting)
+    yield from _of_connections(latency, limited, accounting)
     if None in limited:
         return
-    total = sum(latency.outcomes()[:3])
-    failed = sum(latency.outcomes(name)[1] for name in names)
-    is_healed = all(impact.healed_s < case.latency.span().end_s for impact in case.impacts)
-    if outside <= 0 and is_healed and case.info.ending.cause == DECIDED:
-        return  # their share only reflects that the load ended as soon as it could
-    if failed > total * _MOST and outside <= 0:
-        text = f"{grouped(failed)} of {grouped(total)} requests failed (all during faults, but over half of the load)"
+    if failures.outside_faults > 0:
+        yield Observation(FAILED_REQUESTS, "", _describe_unexplained(failures), next_step=step)
+    elif failures.failed > failures.requests * _MOST and not _ended_at_recovery(case, latency):
+        text = f"{grouped(failures.failed)} of {grouped(failures.requests)} requests failed"
+        text += " (all during faults, but over half of the load)"
         yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")
-    elif outside > 0:
-        text = f"{grouped(outside)} of {grouped(total)} requests failed {_OUTSIDE}"
-        if failed > total * _MOST or failed == outside:
-            text = f"{grouped(failed)} of {grouped(total)} requests failed"
-        text += f", and {grouped(in_warm_up)} in the warm-up" if in_warm_up > 0 else ""
-        yield Observation(FAILED_REQUESTS, "", text, next_step=step)
+
+
+def _tolerated_names(latency: LatencyStore, accounting: Accounting) -> set[str]:
+    names = {one.subject for one in accounting.tolerances if one.name in ("failures", OVERLOAD) and one.subject}
+    if only_holds(latency):  # these failures are its dropped connections
+        names |= {name for name in latency.rows_in(Role.PUSH) if name.partition(" ")[2] == LISTEN}
+    return names
+
+
+def _count_failures(
+    latency: LatencyStore, accounting: Accounting, tolerated: Collection[str], limited: Set[str | None]
+) -> _Failures:
+    measured, attempts = latency.measured(), latency.rows_in(Role.CONNECT)
+    untolerated = [name for name in latency.operations() if name not in tolerated and name not in attempts]
+    names = [name for name in measured.operations() if limited.isdisjoint((name, None)) and name not in attempts]
+    later = {name: _outside_faults(measured, [name], accounting) for name in untolerated}
+    early = {name: _outside_faults(latency, [name], accounting) - later[name] for name in untolerated}
+    return _Failures(
+        failed=sum(measured.outcomes(name)[1] for name in names),
+        outside_faults=_outside_faults(measured, names, accounting),
+        requests=sum(measured.outcomes()[:3]),
+        in_warm_up=sum(early.values()),
+        names=[name for name in untolerated if early[name] > 0 or (later[name] > 0 and name in names)],
+    )
+
+
+def _ended_at_recovery(case: Case, latency: LatencyStore) -> bool:
+    """Whether the load ended as soon as it could. The share of failures then reflects only that."""
+    is_healed = all(impact.healed_s < latency.span().end_s for impact in case.impacts)
+    return is_healed and case.info.ending.cause == DECIDED
+
+
+def _describe_unexplained(failures: _Failures) -> str:
+    if failures.failed > failures.requests * _MOST or failures.failed == failures.outside_faults:
+        text = f"{grouped(failures.failed)} of {grouped(failures.requests)} requests failed"
+    else:
+        text = f"{grouped(failures.outside_faults)} of {grouped(failures.requests)} requests failed {_OUTSIDE}"
+    return text + (f", and {grouped(failures.in_warm_up)} in the warm-up" if failures.in_warm_up > 0 else "")
+
+
+def _of_connections(
+    latency: LatencyStore, limited: Collection[str | None], accounting: Accounting
+) -> Iterator[Observation]:
+    attempts = latency.rows_in(Role.CONNECT)
+    if refused := _outside_faults(latency, [name for name in attempts if name not in limited], accounting):
+        text = f"{plural(refused, 'connection attempt')} failed{f' {_OUTSIDE}' if accounting.windows else ''}"
+        yield Observation(FAILED_REQUESTS, "", text, next_step=LOWER_LOAD if is_overloaded(latency, attempts) else "")
 
 
 def _of_listeners(listeners: LatencyStore, limited: Collection[str | None]) -> Iterator[Observation]:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -10,7 +11,7 @@ import numpy as np
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.message import SERVER_LOG, TRY, Message
 from swarmproof.judge.assessment import Assessment
-from swarmproof.judge.case import Case
+from swarmproof.judge.case import Case, Protocol
 from swarmproof.judge.checks.load.connections import describe_connections
 from swarmproof.judge.checks.performance.untimed import unverified_events
 from swarmproof.judge.checks.reply_gaps import describe_gaps, describe_replies, step_for_other_form
@@ -46,109 +47,174 @@ _DECLARE_STREAM = (
 )
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Replies:
+    """What came back in a run."""
+
+    #: The successes and failures of our clients, which compare replies.
+    checked: int
+    failed: int
+    #: The outcomes of other clients.
+    accepted: int
+    rejected: int
+    unknown: int
+    pushes: int
+    #: The replies to our clients, right or wrong.
+    received: int
+    #: By kind, the violations, and the irregular replies that are none.
+    violations: dict[str, int]
+    informational: dict[str, int]
+    #: The requests that still waited when the users were stopped.
+    unanswered: int
+    longest_wait_s: float
+    successes_without_response: int
+    #: Whether users listened, but no push arrived.
+    lacks_pushes: bool
+
+    @property
+    def what(self) -> str:
+        return "replies and pushes" if self.pushes else "replies"
+
+    @property
+    def total(self) -> int:
+        return self.received + self.accepted + self.rejected + self.unknown + self.pushes
+
+
 def assess(case: Case) -> Assessment | None:
     """None for a bare history, which knows nothing of replies."""
-    if case.protocol is None:
+    if (protocol := case.protocol) is None:
         return None
-    by_kind: Counter[str] = Counter()
-    for (kind, _), count in case.protocol.counts.items():
-        by_kind[kind] += count
-    broken = {kind: count for kind, count in by_kind.items() if kind not in INFORMATIONAL and count}
-    told = {kind: count for kind, count in by_kind.items() if kind in INFORMATIONAL and count}
     latency = case.latency or LatencyStore()
+    replies = _count_replies(case, protocol, latency)
+    evidence = _evidence(replies, protocol)
+    end_ns = case.info.load.end_ns
+    examine = partial(Examined, from_s=0.0, to_s=round(case.seconds(end_ns), 3) if end_ns is not None else None)
+    examined, counterexample = examine(replies.total, replies.what), None
+    if replies.violations:
+        examples = [example for example in protocol.examples if example.kind in replies.violations]
+        crossed = crossed_replies(examples)
+        evidence["examples"] = [_example(case, example) for example in examples[:_EXAMPLES]]
+        evidence["crossed_examples"] = len(crossed)
+        finding = _of_wrong_replies(replies, len(crossed), latency)
+        counterexample = _counterexample(case, examples, crossed) if examples else None
+    elif doubtful := replies.informational.get(WITHOUT_SETUP):
+        finding = _of_omitted_setup(doubtful, protocol.examples)
+    elif problem := _why_no_result(latency):
+        finding = Finding.of(NAME, UNKNOWN, problem.sentence, problem.next_step, details=problem.text + _waits(replies))
+    elif replies.checked or replies.accepted or replies.pushes:
+        finding = _of_successes(replies, latency)
+    elif only_holds(latency):
+        connections = combined(latency.evidence.load.classes.values())
+        examined = examine(connections.opened.total(), "connections")
+        finding = Finding.of(NAME, VALID, describe_connections(connections))
+    elif len(case.events.ledger_acknowledgements):
+        finding = Finding.of(NAME, NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests")
+    else:
+        finding = _of_no_reply(replies, latency)
+    not_checked = _not_checked(replies, latency)
+    return Assessment(NAME, [finding], evidence, counterexample, examined=examined, not_checked=not_checked)
+
+
+def _count_replies(case: Case, protocol: Protocol, latency: LatencyStore) -> _Replies:
+    by_kind: Counter[str] = Counter()
+    for (kind, _), count in protocol.counts.items():
+        by_kind[kind] += count
     (checked, failed, _), (accepted, rejected, unknown) = _outcomes(latency)
     checked = max(checked, int(np.count_nonzero((case.outline.status == STATUS_OK) & ~case.outline.final)))
-    of_others = accepted + rejected + unknown
-    unanswered, waited = _waiting(latency)
-    if excused := latency.without_response.total():
-        waited += f"; the script marked {plural(excused, 'request')} without a response as successful"
-    omitted, pushes = unverified_events(latency), latency.count_in(Role.PUSH, OK)
-    pushes += sum(map(latency.unasked, latency.rows_in(Role.REQUEST)))
-    # Each violation is of a reply that came, but for those that are of one that did not.
-    came = checked + by_kind.total() - by_kind[MISSING]
-    evidence: dict[str, Any] = {
-        "replies_checked": checked,
-        "replies": came,
-        **({"pushes": pushes} if pushes else {}),
-        "accepted_by_others": accepted,
-        "unanswered": unanswered,
+    pushes = latency.count_in(Role.PUSH, OK) + sum(map(latency.unasked, latency.rows_in(Role.REQUEST)))
+    waits = latency.unanswered().values()
+    return _Replies(
+        checked=checked,
+        failed=failed,
+        accepted=accepted,
+        rejected=rejected,
+        unknown=unknown,
+        pushes=pushes,
+        # Each violation is of a reply that came, but for those that are of one that did not.
+        received=checked + by_kind.total() - by_kind[MISSING],
+        violations={kind: count for kind, count in by_kind.items() if kind not in INFORMATIONAL and count},
+        informational={kind: count for kind, count in by_kind.items() if kind in INFORMATIONAL and count},
+        unanswered=sum(number for number, _ in waits),
+        longest_wait_s=max((longest_us for _, longest_us in waits), default=0) / 1e6,
+        successes_without_response=latency.without_response.total(),
+        lacks_pushes=Role.PUSH in latency.evidence.roles.values() and not pushes,
+    )
+
+
+def _evidence(replies: _Replies, protocol: Protocol) -> dict[str, Any]:
+    excused = replies.successes_without_response
+    return {
+        "replies_checked": replies.checked,
+        "replies": replies.received,
+        **({"pushes": replies.pushes} if replies.pushes else {}),
+        "accepted_by_others": replies.accepted,
+        "unanswered": replies.unanswered,
         **({"successes_without_response": excused} if excused else {}),
-        "violations": sum(broken.values()),
-        "violations_by_kind": broken,
+        "violations": sum(replies.violations.values()),
+        "violations_by_kind": replies.violations,
         "violations_by_operation": {
             f"{operation}: {kind}": count
-            for (kind, operation), count in sorted(case.protocol.counts.items())
-            if kind in broken
+            for (kind, operation), count in sorted(protocol.counts.items())
+            if kind in replies.violations
         },
-        "informational": told,
+        "informational": replies.informational,
     }
-    end_ns = case.info.load.end_ns
-    end_s = round(case.seconds(end_ns), 3) if end_ns is not None else None
-    what = "replies and pushes" if pushes else "replies"
-    answer = partial(Assessment, NAME, examined=Examined(came + of_others + pushes, what, from_s=0.0, to_s=end_s))
-    has_listened = Role.PUSH in latency.evidence.roles.values()
-    unheard = "pushes: users listened, but none arrived" if has_listened and not pushes else ""
-    gaps = (_unchecked_contents(latency), *describe_gaps(latency.evidence.replies), _unchecked_headers(latency))
-    answer = partial(answer, not_checked=tuple(filter(None, (omitted, unheard, *gaps))))
-    if broken:
-        examples = [example for example in case.protocol.examples if example.kind in broken]
-        others = crossed_replies(examples)
-        evidence["examples"] = [_example(case, example) for example in examples[:_EXAMPLES]]
-        evidence["crossed_examples"] = len(others)
-        ranked = sorted(broken.items(), key=lambda item: -item[1])
-        named = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
-        more = and_more(len(ranked) - _KINDS_NAMED, before=" ", after=" kinds")
-        how_many = "one" if len(others) == 1 else len(others)
-        crossed = f" (crossed: {how_many} of the sampled replies matched a different request)" if others else ""
-        chosen = next((number for number in others if others[number] in others), next(iter(others), 0))
-        step = step_for_other_form(latency.evidence.replies)
-        if not checked and latency.evidence.seconds_observed(UNRETURNED_IDS):
-            step = NARROW_IDS
-        elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
-            step = _DECLARE_STREAM
-        counts = f"{named}{more}, in {grouped(came + pushes)} {what}{crossed}"
-        finding = Finding.of(NAME, INVALID, f"the server answered wrongly: {counts}", step, details=counts)
-        return answer([finding], evidence, _counterexample(case, examples, chosen, others) if examples else None)
-    if doubtful := told.get(WITHOUT_SETUP):
-        details = (
-            f" ({wrong.operation}: {wrong.detail})" for wrong in case.protocol.examples if wrong.kind == WITHOUT_SETUP
-        )
-        doubt = SETUP_REMEDY.with_prefix(f"{doubtful} × wrong reply{next(details, '')}, but ")
-        return answer([Finding.from_message(NAME, UNKNOWN, doubt)], evidence)
-    if problem := _why_no_result(latency):
-        finding = Finding.of(NAME, UNKNOWN, problem.sentence, problem.next_step, details=problem.text + waited)
-        return answer([finding], evidence)
-    if not checked and not accepted and not pushes:
-        if only_holds(latency):
-            connections = combined(latency.evidence.load.classes.values())
-            examined = Examined(connections.opened.total(), "connections", from_s=0.0, to_s=end_s)
-            return answer([Finding.of(NAME, VALID, describe_connections(connections))], evidence, examined=examined)
-        if len(case.events.ledger_acknowledgements):
-            finding = Finding.of(NAME, NOT_APPLICABLE, "the client that wrote to the ledgers reported no requests")
-            return answer([finding], evidence)
-        if unheard and not any(latency.outcomes()):
-            step = f"run {TRY} to see what the users send; to only hold connections, use listen() and no on_push"
-            finding = Finding.from_message(NAME, UNKNOWN, Message(f"{_NO_REPLY}, and no push arrived", step))
-            return answer([finding], evidence)
-        why = "events without a response time are not replies" if omitted else "there is no data"
-        return answer([Finding.of(NAME, UNKNOWN, f"{_NO_REPLY}: {why}{waited}")], evidence)
-    late = f" ({', '.join(f'{count} × {kind}' for kind, count in told.items())})" if told else ""
-    besides = f", {plural(failed, 'request')} failed" if failed else ""
-    said = [f"{describe_replies(checked, latency)}{late}{besides}"] if checked else []
-    if pushes:
-        said.append(f"{plural(pushes, 'pushed message')} arrived")
-    if accepted:
-        said.append(f"{plural(accepted, 'request')} succeeded")
-        if rejected:
-            said.append(f"{plural(rejected, 'request')} failed, which is not a protocol violation")
+
+
+def _of_wrong_replies(replies: _Replies, crossed: int, latency: LatencyStore) -> Finding:
+    ranked = sorted(replies.violations.items(), key=lambda item: -item[1])
+    counts = ", ".join(f"{count} × {kind}" for kind, count in ranked[:_KINDS_NAMED])
+    counts += and_more(len(ranked) - _KINDS_NAMED, before=" ", after=" kinds")
+    counts += f", in {grouped(replies.received + replies.pushes)} {replies.what}"
+    if crossed:
+        counts += f" (crossed: {'one' if crossed == 1 else crossed} of the sampled replies matched a different request)"
+    step = step_for_other_form(latency.evidence.replies)
+    if not replies.checked and latency.evidence.seconds_observed(UNRETURNED_IDS):
+        step = NARROW_IDS
+    elif ranked[0][0] == DUPLICATE and latency.evidence.possible_streams:
+        step = _DECLARE_STREAM
+    return Finding.of(NAME, INVALID, f"the server answered wrongly: {counts}", step, details=counts)
+
+
+def _of_omitted_setup(count: int, examples: Sequence[Violation]) -> Finding:
+    details = (f" ({wrong.operation}: {wrong.detail})" for wrong in examples if wrong.kind == WITHOUT_SETUP)
+    doubt = SETUP_REMEDY.with_prefix(f"{count} × wrong reply{next(details, '')}, but ")
+    return Finding.from_message(NAME, UNKNOWN, doubt)
+
+
+def _of_no_reply(replies: _Replies, latency: LatencyStore) -> Finding:
+    if replies.lacks_pushes and not any(latency.outcomes()):
+        step = f"run {TRY} to see what the users send; to only hold connections, use listen() and no on_push"
+        return Finding.from_message(NAME, UNKNOWN, Message(f"{_NO_REPLY}, and no push arrived", step))
+    why = "events without a response time are not replies" if unverified_events(latency) else "there is no data"
+    return Finding.of(NAME, UNKNOWN, f"{_NO_REPLY}: {why}{_waits(replies)}")
+
+
+def _of_successes(replies: _Replies, latency: LatencyStore) -> Finding:
+    said = []
+    if replies.checked:
+        irregular = ", ".join(f"{count} × {kind}" for kind, count in replies.informational.items())
+        besides = f", {plural(replies.failed, 'request')} failed" if replies.failed else ""
+        said.append(describe_replies(replies.checked, latency) + (f" ({irregular})" if irregular else "") + besides)
+    if replies.pushes:
+        said.append(f"{plural(replies.pushes, 'pushed message')} arrived")
+    if replies.accepted:
+        said.append(f"{plural(replies.accepted, 'request')} succeeded")
+        if replies.rejected:
+            said.append(f"{plural(replies.rejected, 'request')} failed, which is not a protocol violation")
     kind, sentence = NAME, said[0]
-    if checked and accepted:
-        sentence += f", and {grouped(accepted)} more requests succeeded"
+    if replies.checked and replies.accepted:
+        sentence += f", and {grouped(replies.accepted)} more requests succeeded"
     if despite_status := latency.evidence.rejected_replies.total():
         kind = REJECTED_REPLIES
         sentence += f", but the client rejected {plural(despite_status, 'response')} with a 2xx status"
+    return Finding.of(kind, VALID, sentence, details="; ".join(said) + _waits(replies))
 
-    return answer([Finding.of(kind, VALID, sentence, details="; ".join(said) + waited)], evidence)
+
+def _not_checked(replies: _Replies, latency: LatencyStore) -> tuple[str, ...]:
+    unheard = "pushes: users listened, but none arrived" if replies.lacks_pushes else ""
+    gaps = _unchecked_contents(latency), *describe_gaps(latency.evidence.replies), _unchecked_headers(latency)
+    return tuple(filter(None, (unverified_events(latency), unheard, *gaps)))
 
 
 def _unchecked_headers(latency: LatencyStore) -> str:
@@ -196,15 +262,15 @@ def _outcomes(latency: LatencyStore) -> tuple[list[int], list[int]]:
     return ours.tolist(), others.tolist()
 
 
-def _waiting(latency: LatencyStore) -> tuple[int, str]:
-    """How many requests were unanswered in the end, and that in words."""
-    waits = latency.unanswered().values()
-    count = sum(number for number, _ in waits)
-    if not count:
-        return 0, ""
-    requests = f"{plural(count, 'request')} {'was' if count == 1 else 'were'}"
-    longest_s = max(longest_us for _, longest_us in waits) / 1e6
-    return count, f"; {requests} unanswered when the users were stopped, after up to {longest_s:.2f} s"
+def _waits(replies: _Replies) -> str:
+    """Describe the requests without a response, as clauses to append."""
+    text = ""
+    if count := replies.unanswered:
+        requests = f"{plural(count, 'request')} {'was' if count == 1 else 'were'}"
+        text += f"; {requests} unanswered when the users were stopped, after up to {replies.longest_wait_s:.2f} s"
+    if count := replies.successes_without_response:
+        text += f"; the script marked {plural(count, 'request')} without a response as successful"
+    return text
 
 
 def _example(case: Case, violation: Violation) -> dict[str, Any]:
@@ -237,9 +303,9 @@ def crossed_replies(examples: Sequence[Violation]) -> dict[int, int]:
     }
 
 
-def _counterexample(
-    case: Case, examples: Sequence[Violation], number: int, crossed: Mapping[int, int]
-) -> dict[str, Any]:
+def _counterexample(case: Case, examples: Sequence[Violation], crossed: Mapping[int, int]) -> dict[str, Any]:
+    """Show a crossed reply if there is one, and preferably one of a pair."""
+    number = next((number for number in crossed if crossed[number] in crossed), next(iter(crossed), 0))
     violation = examples[number]
     example = _example(case, violation)
     sentence = f"{violation.operation} at {example['at_s']:.3f} s: {violation.kind}"

@@ -8,6 +8,8 @@ What follows a request that lacked a local port or a file is left to the check o
 """
 
 from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -68,92 +70,106 @@ class _Unexplained(NamedTuple):
         return f"the script raised {self.place.exception} {times}{_where(self.place)}{_said(self.message)}"
 
 
+class _Causes(NamedTuple):
+    """The exceptions of one place by their cause. The four numbers add up to all of them."""
+
+    #: Those that followed a request which a fault broke, by its second. They are among `of_faults`.
+    fault_seconds: Counter[int]
+    of_faults: int
+    of_limited_failures: int
+    of_shortages: int
+    others: int
+
+
+@dataclass(slots=True)
+class _Exceptions:
+    """All exceptions of a run by their cause."""
+
+    total: int = 0
+    of_faults: int = 0
+    of_limited_failures: int = 0
+    of_shortages: int = 0
+    observations: list[Observation] = field(default_factory=list)
+    #: In the order of the records.
+    unexplained: list[_Unexplained] = field(default_factory=list)
+
+    @property
+    def ranked(self) -> list[_Unexplained]:
+        """The unexplained ones: asserts first, and then the most frequent."""
+        return sorted(self.unexplained, key=lambda entry: (not entry.place.is_check, -entry.number, entry.place))
+
+    @property
+    def failed_asserts(self) -> list[_Unexplained]:
+        """The asserts that no omission of the script puts in doubt."""
+        return [entry for entry in self.ranked if entry.kind == FAILED_ASSERT]
+
+
 def assess(case: Case) -> Assessment | None:
     """None when nothing was raised."""
-    if case.latency is None or not (raised := case.latency.evidence.raised):
+    if (latency := case.latency) is None or not (raised := latency.evidence.raised):
         return None
-    accounting, users = Accounting(case), case.info.load.all_users or 1
-    observations: list[Observation] = []
-    in_order: list[_Unexplained] = []
-    excused, as_failures, in_shortage, outages = 0, 0, 0, _violating_outages(case, accounting)
-    for place, what in raised.items():
+    accounting = Accounting(case)
+    exceptions = _sort_by_cause(case, latency, accounting)
+    evidence, examined = _evidence(exceptions), Examined(exceptions.total, "exceptions")
+    answer = partial(Assessment, NAME, examined=examined, observations=tuple(exceptions.observations))
+    if not exceptions.unexplained:
+        return answer([_of_explained(exceptions)], evidence)
+    asserts, found, onset = exceptions.failed_asserts, exceptions.ranked, ""
+    first_s = raised[(asserts or found)[0].place].first_s
+    if first_s is not None and (fault := _fault_at_onset(case, accounting, first_s)):
+        evidence["began_at_fault"], onset = fault.title, _describe_onset(fault, first_s)
+    if asserts:
+        return answer([_of_asserts(exceptions, onset)], evidence, _counterexample(asserts[0]))
+    if omission := found[0].omission:
+        return answer([_of_omission(exceptions, omission)], evidence)
+    finding = _of_exceptions(exceptions, raised, onset)
+    # A load that never worked causes exceptions. Without a connection, `on_connect` has not stored what the tasks need.
+    follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
+    cause = FailedLoad(case, latency).of_whole_load()
+    if cause and cause.kind in (NEVER_WORKED if follow_failures else {NO_CONNECTION}):
+        finding = Finding.of(cause.kind, UNKNOWN, cause.text, details=finding.details)
+    return answer([finding], evidence)
+
+
+def _sort_by_cause(case: Case, latency: LatencyStore, accounting: Accounting) -> _Exceptions:
+    exceptions, outages = _Exceptions(), _violating_outages(case, accounting)
+    for place, what in latency.evidence.raised.items():
+        causes = _causes(case, latency, accounting, place, outages)
+        exceptions.total += what.count
+        exceptions.of_faults += causes.of_faults
+        exceptions.of_limited_failures += causes.of_limited_failures
+        exceptions.of_shortages += causes.of_shortages
         omission = _omission(case, place, what)
         kind = DOUBTFUL_ASSERT if omission else FAILED_ASSERT if place.is_check else SCRIPT_EXCEPTION
         text = f"{'an assert failed' if place.is_check else place.exception}{_where(place)}{_said(what.message)}"
         observe = partial(Observation, kind, place.exception, text)
-        # An assert that fails after a success may have found what the fault destroyed.
-        caused = Counter({at_s: count for at_s, count in what.after_loss.items() if _in_fault(accounting, at_s)})
-        broken = what.calls_by_second(BROKEN_CALLS)
-        caused += _broken_by_faults(broken, accounting, case.latency)
-        delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, case.latency, users)
-        limited = _counted_by_limits(case, what) - caused
-        if caused.total() + (delayed | limited).total() == what.count:
-            caused, limited = caused + delayed, limited - delayed
-        # These are symptoms of an outage that fails the run anyway, and no flaw of the test.
-        later = Counter() if place.is_check else what.after_loss + broken - caused - limited
-        in_outages = sum(count for at_s, count in later.items() if any(at_s in seconds for seconds in outages))
-        explained = min(caused.total() + in_outages, what.count)
-        excused += explained
-        observations += [observe(at_s * NS_PER_S, None, count) for at_s, count in sorted(caused.items())]
-        counted = min(limited.total(), what.count - explained)
-        as_failures += counted
-        unsent = min(_after_shortages(what, caused + limited, case.latency), what.count - explained - counted)
-        in_shortage += unsent
-        if (others := what.count - explained - counted - unsent) > 0:
-            observations.append(observe(None, None, others))  # without a time, no fault explains it
-            if not accounting.explanation(observations[-1]):
-                in_order.append(_Unexplained(place, what.message, others, omission, kind))
-    found = sorted(in_order, key=lambda entry: (not entry.place.is_check, -entry.number, entry.place))
-    asserts = [entry for entry in found if entry.place.is_check and not entry.omission]
-    evidence: dict[str, Any] = {
-        "failed_asserts": sum(entry.number for entry in asserts),
-        "exceptions": sum(entry.number for entry in found if not entry.place.is_check),
-        "after_requests_broken_by_faults": excused,
-        "counted_as_failed_requests": as_failures,
-        "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, *_ in found[:_KEPT]],
-    }
-    examined = Examined(sum(what.count for what in raised.values()), "exceptions")
-    answer = partial(Assessment, NAME, examined=examined, observations=tuple(observations))
-    if not found:
-        why = "caused by planned faults" if excused == examined.operations else "tolerated or caused by planned faults"
-        if as_failures:
-            why = "caused by failed requests that fail_ratio counts"
-            why += ", or otherwise explained" if as_failures < examined.operations else ""
-        why = "caused by the generator's shortage, or otherwise explained" if in_shortage else why
-        finding = Finding.of(NAME, VALID, f"the script's exceptions ({grouped(examined.operations)}) were {why}")
-        return answer([finding], evidence)
-    first = raised[(asserts or found)[0].place]
-    onset = ""
-    if (first_s := first.first_s) is not None and (fault := _fault_at_onset(case, accounting, first_s)):
-        evidence["began_at_fault"], delay_s = fault.title, first_s - fault.requested_ns // NS_PER_S
-        onset = f"beginning {f'{delay_s} s after' if delay_s > 1 else 'at'} the fault {fault.title}, "
-    if asserts:
-        place, message, *_ = asserts[0]
-        sentence = f"an assert of the script failed in {place.task} ({place.line}){_said(message)}"
-        example: dict[str, Any] = {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
-        reason = f"{onset}{plural(evidence['failed_asserts'], 'assert')} of the script failed: {_named(asserts)}"
-        brief = f"{onset}{asserts[0].sentence}{_others(asserts)}"
-        subject = next(entry.place.exception for entry in in_order if entry.kind == FAILED_ASSERT)
-        return answer([Finding.of(FAILED_ASSERT, INVALID, brief, subject=subject, details=reason)], evidence, example)
-    kind, subject = in_order[0].kind, in_order[0].place.exception
-    if omission := found[0].omission:
-        doubt = omission.value.with_prefix(f"{_named([entry for entry in found if entry.omission])}, but ")
-        return answer([Finding.from_message(kind, UNKNOWN, doubt, subject=subject)], evidence)
-    reason = f"{onset}the script raised {plural(evidence['exceptions'], 'exception')}: {_named(found)}"
-    follow_failures = all(what.after_loss.total() == what.count for what in raised.values())
-    is_unreported = bool(raised[found[0].place].calls_by_second(UNREPORTED))
-    # A script that raises a response's error, as `response.ok` does, has had that request counted.
-    reraised = sum(what.calls_by_second([CallFailure.POSSIBLY_COUNTED]).total() for what in raised.values())
-    are_counted = reraised + sum(what.after_loss.total() for what in raised.values()) == examined.operations
-    step = _CHECK_THE_RESPONSE if are_counted else _REPORT_IT if is_unreported else ""
-    step = step or (_SEE_THE_FAULT if onset else "")
-    brief = f"{onset}{found[0].sentence}{_others(found)}"
-    finding = Finding.of(kind, UNKNOWN, brief, step, subject=subject, details=reason)
-    # A load that never worked causes exceptions. Without a connection, `on_connect` has not stored what the tasks need.
-    cause = FailedLoad(case, case.latency).of_whole_load()
-    if cause and cause.kind in (NEVER_WORKED if follow_failures else {NO_CONNECTION}):
-        finding = Finding.of(cause.kind, UNKNOWN, cause.text, details=reason)
-    return answer([finding], evidence)
+        seconds = sorted(causes.fault_seconds.items())
+        exceptions.observations += [observe(at_s * NS_PER_S, None, count) for at_s, count in seconds]
+        if causes.others > 0:
+            exceptions.observations.append(observe(None, None, causes.others))  # without a time, no fault explains it
+            if not accounting.explanation(exceptions.observations[-1]):
+                exceptions.unexplained.append(_Unexplained(place, what.message, causes.others, omission, kind))
+    return exceptions
+
+
+def _causes(case: Case, latency: LatencyStore, accounting: Accounting, place: Place, outages: set[range]) -> _Causes:
+    """`outages` has the seconds of the outages that fail the run."""
+    what, users = latency.evidence.raised[place], case.info.load.all_users or 1
+    # An assert that fails after a success may have found what the fault destroyed.
+    caused = Counter({at_s: count for at_s, count in what.after_loss.items() if _in_fault(accounting, at_s)})
+    broken = what.calls_by_second(BROKEN_CALLS)
+    caused += _broken_by_faults(broken, accounting, latency)
+    delayed = Counter() if place.is_check else _delayed_by_faults(what, accounting, latency, users)
+    limited = _counted_by_limits(case, what) - caused
+    if caused.total() + (delayed | limited).total() == what.count:
+        caused, limited = caused + delayed, limited - delayed
+    # These are symptoms of an outage that fails the run anyway, and no flaw of the test.
+    later = Counter() if place.is_check else what.after_loss + broken - caused - limited
+    in_outages = sum(count for at_s, count in later.items() if any(at_s in seconds for seconds in outages))
+    explained = min(caused.total() + in_outages, what.count)
+    counted = min(limited.total(), what.count - explained)
+    unsent = min(_after_shortages(what, caused + limited, latency), what.count - explained - counted)
+    return _Causes(caused, explained, counted, unsent, what.count - explained - counted - unsent)
 
 
 def _counted_by_limits(case: Case, what: Raised) -> Counter[int]:
@@ -244,6 +260,71 @@ def _omission(case: Case, place: Place, what: Raised) -> Omission | None:
         outage.script_cause for impact in case.impacts if impact.first <= first_s for outage in impact.outages.values()
     )
     return Omission.DIAL if any(cause and cause.omission is Omission.DIAL for cause in causes) else None
+
+
+def _evidence(exceptions: _Exceptions) -> dict[str, Any]:
+    found = exceptions.ranked
+    return {
+        "failed_asserts": sum(entry.number for entry in exceptions.failed_asserts),
+        "exceptions": sum(entry.number for entry in found if not entry.place.is_check),
+        "after_requests_broken_by_faults": exceptions.of_faults,
+        "counted_as_failed_requests": exceptions.of_limited_failures,
+        "raised": [{**place._asdict(), "message": text, "count": count} for place, text, count, *_ in found[:_KEPT]],
+    }
+
+
+def _of_explained(exceptions: _Exceptions) -> Finding:
+    if exceptions.of_shortages:
+        why = "caused by the generator's shortage, or otherwise explained"
+    elif exceptions.of_limited_failures:
+        why = "caused by failed requests that fail_ratio counts"
+        why += ", or otherwise explained" if exceptions.of_limited_failures < exceptions.total else ""
+    elif exceptions.of_faults == exceptions.total:
+        why = "caused by planned faults"
+    else:
+        why = "tolerated or caused by planned faults"
+    return Finding.of(NAME, VALID, f"the script's exceptions ({grouped(exceptions.total)}) were {why}")
+
+
+def _of_asserts(exceptions: _Exceptions, onset: str) -> Finding:
+    asserts = exceptions.failed_asserts
+    count = sum(entry.number for entry in asserts)
+    reason = f"{onset}{plural(count, 'assert')} of the script failed: {_named(asserts)}"
+    brief = f"{onset}{asserts[0].sentence}{_others(asserts)}"
+    subject = next(entry.place.exception for entry in exceptions.unexplained if entry.kind == FAILED_ASSERT)
+    return Finding.of(FAILED_ASSERT, INVALID, brief, subject=subject, details=reason)
+
+
+def _counterexample(failed: _Unexplained) -> dict[str, Any]:
+    sentence = f"an assert of the script failed in {failed.place.task} ({failed.place.line}){_said(failed.message)}"
+    return {"kind": "failed assert", "sentence": sentence, "operations": [], "fault": None}
+
+
+def _of_omission(exceptions: _Exceptions, omission: Omission) -> Finding:
+    first = exceptions.unexplained[0]
+    doubt = omission.value.with_prefix(f"{_named([entry for entry in exceptions.ranked if entry.omission])}, but ")
+    return Finding.from_message(first.kind, UNKNOWN, doubt, subject=first.place.exception)
+
+
+def _of_exceptions(exceptions: _Exceptions, raised: Mapping[Place, Raised], onset: str) -> Finding:
+    first, found = exceptions.unexplained[0], exceptions.ranked
+    # A script that raises a response's error, as `response.ok` does, has had that request counted.
+    reraised = sum(what.calls_by_second([CallFailure.POSSIBLY_COUNTED]).total() for what in raised.values())
+    if reraised + sum(what.after_loss.total() for what in raised.values()) == exceptions.total:
+        step = _CHECK_THE_RESPONSE
+    elif raised[found[0].place].calls_by_second(UNREPORTED):
+        step = _REPORT_IT
+    else:
+        step = _SEE_THE_FAULT if onset else ""
+    count = sum(entry.number for entry in found if not entry.place.is_check)
+    reason = f"{onset}the script raised {plural(count, 'exception')}: {_named(found)}"
+    brief = f"{onset}{found[0].sentence}{_others(found)}"
+    return Finding.of(first.kind, UNKNOWN, brief, step, subject=first.place.exception, details=reason)
+
+
+def _describe_onset(fault: FaultPeriod, first_s: int) -> str:
+    delay_s = first_s - fault.requested_ns // NS_PER_S
+    return f"beginning {f'{delay_s} s after' if delay_s > 1 else 'at'} the fault {fault.title}, "
 
 
 def _named(found: list[_Unexplained]) -> str:

@@ -121,11 +121,8 @@ def _loss_of(case: Case, row: int) -> Loss:
     node, call_ns = node_name(case, row), int(case.history.call[row])
     leaders = [leader for leader in case.leaders if leader.leader is not None]
     before = [leader for leader in leaders if leader.at_ns <= call_ns]
-    if not case.leaders:  # a single server, which the record of the fault names
-        cut = next((fault for fault in case.faults if fault.took_effect and moment_of(fault) >= call_ns), None)
-        if cut is None or not cut.traits.cuts_power:
-            return Loss("", node)
-        return Loss(NOT_SYNCED, cut.chosen, at_ns=moment_of(cut))
+    if not case.leaders:
+        return _loss_of_single_server(case, node, call_ns)
     if not node or not before or case.node_names:  # the node is an application's, or one of several clusters'
         return Loss("", node)
     present = before[-1]
@@ -138,6 +135,18 @@ def _loss_of(case: Case, row: int) -> Loss:
         if led and _was_isolated(case, node, call_ns):
             return Loss(TAKEN_BACK, node, _short(present))
         return Loss("", node)
+    return _loss_of_leader(case, leaders, node, call_ns)
+
+
+def _loss_of_single_server(case: Case, node: str, call_ns: int) -> Loss:
+    cut = next((fault for fault in case.faults if fault.took_effect and moment_of(fault) >= call_ns), None)
+    if cut is None or not cut.traits.cuts_power:
+        return Loss("", node)
+    return Loss(NOT_SYNCED, cut.chosen, at_ns=moment_of(cut))  # only the record of the fault names the server
+
+
+def _loss_of_leader(case: Case, leaders: list[Leader], node: str, call_ns: int) -> Loss:
+    """The node led when it acknowledged the write. Who led next tells why the write is gone."""
     after = next((leader for leader in leaders if leader.at_ns > call_ns and _short(leader) != node), None)
     again = next((leader for leader in leaders if leader.at_ns > call_ns and _short(leader) == node), None)
     if after is not None and (again is None or after.at_ns < again.at_ns):

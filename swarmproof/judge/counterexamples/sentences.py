@@ -145,14 +145,21 @@ class Wording:
 
     # -- stories told by times ---------------------------------------------------------------------------------
 
+    def writes_of(self, version: int, writes: list[int]) -> list[int]:
+        """Return the writes that set the key to this value."""
+        return [row for row in writes if int(self.history.wrote[row]) == version and self.history.kind[row] != APPEND]
+
+    def ended_before(self, row: int, others: list[int]) -> bool:
+        return all(self.returned(row) < self.called(other) for other in others)
+
     def of_one_read(self, read: int, writes: list[int]) -> str:
         """A read that shows what had been replaced, lacks what had been written, or comes before its write."""
         if not writes:
             return f"{self.read(read)}, which no order of the writes to that key could produce"
         saw = int(self.history.before[read])
-        same = [row for row in writes if int(self.history.wrote[row]) == saw and self.history.kind[row] != APPEND]
+        same = self.writes_of(saw, writes)
         others = [row for row in writes if row not in same]
-        if same and not others and all(self.returned(read) < self.called(row) for row in same):
+        if not others and self.ended_before(read, same):
             which = self.write(same[0]) if len(same) == 1 else f"any of its {len(same)} writes"
             early = "a value that had not been written yet, left from an earlier run?"
             return f"{self.read(read)} before {which} had begun: {early}"
@@ -160,7 +167,7 @@ class Wording:
             return self.of_a_missing_write(others[0], read, same)
         if len({int(self.history.wrote[row]) for row in writes}) == 1 < len(writes):
             return self.of_repeated_appends(read, writes)
-        if len(writes) == 1 and self.history.kind[writes[0]] != CAS and self.returned(read) < self.called(writes[0]):
+        if len(writes) == 1 and self.history.kind[writes[0]] != CAS and self.ended_before(read, writes):
             # A write can always come last. That this one cannot, says that what was read needs it.
             return f"{self.read(read)} before {self.write(writes[0])} had begun, and no other write could produce that"
         if len(others) == 2 and not same and self.history.values[saw] is not None:

@@ -14,7 +14,7 @@ from swarmproof.judge.questions import INVALID
 from swarmproof.judge.verdict import Examined, grouped
 from swarmproof.judge.wording import mark_outage
 from swarmproof.records.histories.ledgers import LEDGER
-from swarmproof.records.run.faults import FaultPeriod
+from swarmproof.records.run.faults import FaultPeriod, FaultRecord
 
 #: The kinds of mark that count as lost writes.
 _LOST: Final = ("lost", "lost_edits", "came_back", "wrong_contents")
@@ -41,35 +41,54 @@ def with_loss_times(check: Assessment, case: Case) -> Assessment:
     if are_timed and (found := _fault_of(marks, pause_s, case, case.fault_periods)):
         fault, before_s = found
         loss = replace(loss, fault=fault.title, fault_kind=fault.kind, before_s=before_s)
-        when = f" at the time of the fault {fault.title!r}"
         records = fault.records_in(case.faults)
-        if records and records[0].is_mark:
-            when = " at the time of " + records[0].wording.title.replace("{who}", fault.victims)
-        if verb := fault.kind_in(records).wording.predicate:
-            when = f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
-        if any(record.deploy and record.deploy.changes for record in records):
-            when, next_step = f" when a new version of {fault.victims} was deployed", next_step or _SAME_DATA
+        when = _describe_moment(fault, records)
+        if _deploys_new_version(records):
+            next_step = next_step or _SAME_DATA
         elif writes.lacks_stored_entries and not check.explanation:
             explanation = explain_crash(case, fault, f"{check.reason}.")
-    elif are_timed and (outage := _outage_of(marks, pause_s, case)):
-        at_s = case.seconds(outage.requested_ns)
-        step = f"the lost writes were sent around the unplanned outage at {at_s:.1f} s; {mark_outage(at_s)}"
-        next_step = next_step or step
-    elif check.family == LEDGER and not case.fault_periods:
-        command = try_repeatedly(lost / max(acknowledged, 1))
-        next_step = next_step or f"run {command} to see what missing writes send; if it misses none, {_WITHOUT_FAULT}"
-    else:
-        next_step = next_step or _WITHOUT_FAULT
+    elif not next_step:
+        outage = _outage_of(marks, pause_s, case) if are_timed else None
+        next_step = _step_without_fault(check, loss, outage, case)
     check = check.with_headline(replace(finding, loss=loss).with_diagnosis(next_step))
     check = check.with_explanation(explanation) if explanation else check
-    if writes.headline_total is None:
+    return _with_counts_in_headline(check, loss, when)
+
+
+def _deploys_new_version(records: Iterable[FaultRecord]) -> bool:
+    return any(record.deploy and record.deploy.changes for record in records)
+
+
+def _describe_moment(fault: FaultPeriod, records: Sequence[FaultRecord]) -> str:
+    """Return the end of "3 writes were lost"."""
+    if _deploys_new_version(records):
+        return f" when a new version of {fault.victims} was deployed"
+    if verb := fault.kind_in(records).wording.predicate:
+        return f" when {fault.victims} {verb.replace('was', 'were') if ',' in fault.victims else verb}"
+    if records and records[0].is_mark:
+        return " at the time of " + records[0].wording.title.replace("{who}", fault.victims)
+    return f" at the time of the fault {fault.title!r}"
+
+
+def _step_without_fault(check: Assessment, loss: LostWrites, outage: FaultPeriod | None, case: Case) -> str:
+    if outage:
+        at_s = case.seconds(outage.requested_ns)
+        return f"the lost writes were sent around the unplanned outage at {at_s:.1f} s; {mark_outage(at_s)}"
+    if check.family == LEDGER and not case.fault_periods:
+        command = try_repeatedly(loss.lost / max(loss.acknowledged, 1))
+        return f"run {command} to see what missing writes send; if it misses none, {_WITHOUT_FAULT}"
+    return _WITHOUT_FAULT
+
+
+def _with_counts_in_headline(check: Assessment, loss: LostWrites, when: str) -> Assessment:
+    if (total := check.writes.headline_total) is None:
         return check
-    sentence = f"{'at least ' * loss.at_least}{grouped(lost)} of {grouped(writes.headline_total)} {loss.what}"
-    sentence += f" {'was' if lost == 1 else 'were'} lost{when}"
-    if duplicated := writes.duplicated:
+    sentence = f"{'at least ' * loss.at_least}{grouped(loss.lost)} of {grouped(total)} {loss.what}"
+    sentence += f" {'was' if loss.lost == 1 else 'were'} lost{when}"
+    if duplicated := check.writes.duplicated:
         sentence += f", and {grouped(duplicated)} took effect more than once"
-    sentence = f"{finding.subject}: {sentence}" if finding.subject else sentence
-    return check.reworded(sentence, details=check.reason)
+    subject = check.headline.subject
+    return check.reworded(f"{subject}: {sentence}" if subject else sentence, details=check.reason)
 
 
 def _outage_of(marks: Sequence[Mapping[str, Any]], pause_s: float, case: Case) -> FaultPeriod | None:

@@ -65,23 +65,27 @@ class Reach:
         self._addresses = Addresses(traffic)
         #: By member; those that leave the plan are under "".
         self._incoming: dict[str, list[Flow]] = {name: [] for name in ("", *self.members)}
-        used = case.destinations
-        after_setup_ns = start_ns + min(NS_PER_S, (end_ns - start_ns) // 2)  # the `test_start` listeners of workers
         for flow in self._flows:
             self._incoming[self._addresses.member_at(flow.address) or ""].append(flow)
+        #: The users' connections by member, and their other destinations, the most frequent first.
+        self._direct, self.elsewhere = self._destinations()
+        self.reached = self._follow()
+
+    def _destinations(self) -> tuple[Counter[str], list[str]]:
+        used, start_ns, end_ns = self._case.destinations, self._start_ns, self._end_ns
+        after_setup_ns = start_ns + min(NS_PER_S, (end_ns - start_ns) // 2)  # the `test_start` listeners of workers
+        for flow in self._flows:
             if flow.caller == LOAD and _segments([*flow.sent, *flow.received], after_setup_ns, end_ns):
                 used[flow.address] += 1
-        #: The users' connections by member, and their other destinations, the most frequent first.
-        self._direct: Counter[str] = Counter()
-        self.elsewhere: list[str] = []
+        direct, elsewhere = Counter[str](), list[str]()
         ports = {host_and_port(address)[1] for address in self._addresses.bound}
         for address, count in used.most_common():
             if name := self._addresses.member_at(address):
-                self._direct[name] += count
+                direct[name] += count
             # A client of `localhost` tries both address families, and a member may listen on only one.
             elif not (name is None and self._addresses.is_local(address) and host_and_port(address)[1] in ports):
-                self.elsewhere.append(address)
-        self.reached = self._follow()
+                elsewhere.append(address)
+        return direct, elsewhere
 
     def is_local(self, address: str) -> bool:
         return self._addresses.is_local(address)

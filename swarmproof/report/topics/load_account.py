@@ -10,13 +10,12 @@ from swarmproof.judge.checks.load.account import (
     ClassLoad,
     WorkerLoad,
     classes_of,
-    describe_load,
-    describe_queue,
     workers_of,
 )
 from swarmproof.judge.checks.load.connections import connection_figures, describe_connections
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.load.nodes import nodes_of
+from swarmproof.judge.checks.load.summary import describe_load, describe_queue
 from swarmproof.judge.holding import combined, holding_classes
 from swarmproof.records.loads.profile import TASKS
 from swarmproof.records.loads.wording import describe_classes

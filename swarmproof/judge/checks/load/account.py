@@ -1,26 +1,18 @@
 """The account of the load as the judge and the reports read it: one row for each user class and each worker."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from swarmproof.core.listing import name_some
 from swarmproof.judge.checks.load.deviations import (
-    MAX_MISSING_SHARE,
     asked_by_second,
-    surplus_arrivals,
-    user_deviations,
 )
 from swarmproof.judge.holding import holding_classes, succeeded_only_at_start
-from swarmproof.judge.verdict import grouped, plural
-from swarmproof.records.loads.demand import constant_rate, peak_rate
-from swarmproof.records.loads.outcome import GroupOutcome
-from swarmproof.records.loads.profile import COMMON
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.load_account import ClassAccount, EndCause, IdleUser, UserEnd
 from swarmproof.records.measurements.roles import Role
-from swarmproof.records.run.load_info import LoadInfo, StoredQueue
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.service.task_times import TaskEnds
 
 
@@ -281,122 +273,3 @@ def workers_of(latency: LatencyStore, load: LoadInfo) -> list[WorkerLoad]:
 def peak_users(classes: Iterable[ClassLoad]) -> int:
     """Return the highest number of users that were asked for at one time."""
     return max(sum((user_class.asked_by_second for user_class in classes), Counter[int]()).values(), default=0)
-
-
-def _describe_work(classes: Sequence[ClassLoad]) -> Iterator[str]:
-    if visits := sum(user_class.recorded.visits for user_class in classes):
-        early = sum(user_class.recorded.visit_ends.total() for user_class in classes)
-        counts = {"failed": sum(row.recorded.failed_visits.total() for row in classes), "stopped partway": early}
-        details = ", ".join(f"{grouped(count)} {text}" for text, count in counts.items() if count)
-        yield plural(visits, "visit") + (f" ({details})" if details else "")
-    looping = [row for row in classes if not row.recorded.visits]
-    tasks, failed = sum(row.task_count for row in looping), sum(row.task_ends.failed for row in looping)
-    empty = sum(row.task_ends.sent_nothing for row in looping if row.reports_work or row.idle)
-    rowless = sum(row.recorded.empty_for_queues for row in looping if row.reports_work)
-    if tasks < sum(sum(row.tasks_run.values()) for row in looping):  # the ends are those of the sequences' steps
-        parts = {f"{plural(failed, 'step')} failed": failed, f"{plural(empty, 'step')} sent nothing": empty}
-    else:
-        parts = {f"{grouped(failed)} failed": failed, f"{grouped(empty - rowless)} more sent nothing": empty - rowless}
-        tasks -= empty
-    details = ", ".join(text for text, count in parts.items() if count)
-    if tasks or details:
-        yield plural(tasks, "task") + (f" ({details})" if details else "")
-
-
-def _describe_worker_changes(load: LoadInfo) -> str:
-    changes = {
-        "joined late": load.joined_workers,
-        "left early": load.left_workers,
-        "lost, whose last requests are missing": load.lost_workers,
-    }
-    text = ", ".join(f"{grouped(len(workers))} {what}" for what, workers in changes.items() if workers)
-    return f" ({text})" if text else ""
-
-
-def describe_load(classes: Sequence[ClassLoad], workers: Sequence[WorkerLoad], load: LoadInfo) -> str:
-    """Sum up the account, as in `5 of 20 users ran 412 tasks (3 failed) on 2 workers; 15 users gave up`."""
-    if not (active := [user_class for user_class in classes if user_class.recorded.started]):
-        return ""
-    users = peak_users(row for row in classes if not row.has_load)
-    if workers:  # while users move between workers, some are counted twice
-        users = min(users, load.target_users or users)
-    users += sum(row.asked for row in classes if row.has_load)
-    working = sum(min(row.asked, row.active) for row in classes)
-    has_visits = any(user_class.recorded.visits for user_class in active)  # each visit has a new user
-    text = f"{grouped(working)} of " * (working < users and not has_visits) + plural(users, "user")
-    if classes[1:]:
-        text += f" in {'' if len(active) == len(classes) else f'{len(active)} of '}{len(classes)} classes"
-    if starting := sum(user_class.recorded.in_on_start for user_class in active if not user_class.is_holding):
-        text += f" ({grouped(starting)} still in on_start at the end)"
-    work = " and ".join(_describe_work(active))
-    if has_visits:
-        text = f"{work} ran, with up to {text} at a time"
-    else:
-        text += f" ran {work}" if work else " got to work" if working < users else " started"
-    if workers:
-        recorded = sum(worker.held is not None for worker in workers)
-        text += f" on {'' if recorded == len(workers) else f'{recorded} of '}{plural(len(workers), 'worker')}"
-        text += _describe_worker_changes(load)
-    ended = {
-        "finished": sum(user_class.finished for user_class in active),
-        "gave up": sum(user_class.gave_up.total() for user_class in active),
-        "idled after a failure": sum(user_class.idle.total() for user_class in active),
-        "got no row of a feed": sum(user_class.without_row.total() for user_class in active),
-    }
-    parts = [
-        text,
-        *describe_schedules(classes, load),
-        *(f"the queue {queue.name} had {describe_queue(queue)}" for queue in load.queues),
-        *_describe_cut_tasks(active, load),
-        *(f"{plural(number, 'user')} {what}" for what, number in ended.items() if number),
-    ]
-    parts += map(str, user_deviations({user_class.name: user_class.recorded for user_class in classes}, load))
-    if restarted := sum(count for _, count in load.restarted_users):
-        parts.append(f"{plural(restarted, 'user')} of unreachable workers started again elsewhere")
-    if surplus := surplus_arrivals(load):
-        more = "more" if surplus > 0 else "fewer"
-        parts.append(f"the workers counted {plural(abs(surplus), f'{more} arrival')} than the schedule had")
-    if silent := [row.name for row in active if row.silent_tasks and not (row.works_in_tasks or row.is_holding)]:
-        parts.append(f"the tasks of {name_some(silent)} reported no request")
-    return "; ".join(parts)
-
-
-def describe_queue(queue: StoredQueue) -> str:
-    """Return the counts, as in `20 rows put, 15 taken, 5 left`."""
-    text = f"{plural(queue.put, 'row')} put, {grouped(queue.taken)} taken"
-    text += f" ({grouped(queue.cleaned_up)} by a clean-up)" * bool(queue.cleaned_up)
-    text += f", {grouped(queue.left)} left"
-    return text + f", {grouped(queue.lost)} held by lost workers" * bool(queue.lost)
-
-
-def describe_schedules(classes: Sequence[ClassLoad], load: LoadInfo) -> Iterator[str]:
-    """Say what each rate counted, and how much of the work was finished."""
-    rates = []
-    for group in (group for group in load.profile.groups if group.rate):
-        text = f"{'' if constant_rate(group) else 'up to '}{peak_rate(group):g} {group.rate_counts}/s"
-        rates.append(f"{text} of {name_some(group.classes)}" if load.profile.groups[1:] else text)
-    if rates:
-        unsent = (load.dropped or 0) + (load.unissued or 0)
-        is_short = unsent > MAX_MISSING_SHARE * ((load.issued or 0) + unsent)
-        shortfall = f", but {grouped(unsent)} {load.rate_counts} never started" * is_short
-        yield f"the planned rate was {name_some(rates)}{shortfall}"
-    started = (group for group in load.profile.groups if group.after and not group.is_waiting)
-    if starts := [f"{group.name} started at {group.start_s:.1f} s" for group in started]:
-        yield name_some(starts)
-    if counted := [group for group in load.profile.groups if group.iterations and load.outcomes]:
-        finished = sum(load.outcomes.get(group.name, GroupOutcome()).finished for group in counted)
-        names = {name for group in counted for name in group.classes}
-        accounts = (row.recorded for row in classes if row.name in names)
-        finished -= sum(min(account.queue_stops, account.empty_for_queues) for account in accounts)  # they only waited
-        yield f"{grouped(finished)} of {plural(sum(group.iterations for group in counted), 'iteration')} done"
-    if lost := load.lost_tasks:
-        yield f"{plural(lost, 'task')} of lost workers not repeated"
-
-
-def _describe_cut_tasks(classes: Sequence[ClassLoad], load: LoadInfo) -> Iterator[str]:
-    """Only the scheduler knows of a sequence that was stopped between its steps, and of a lost worker's tasks."""
-    scheduled = {name: outcome.cut_off for name, outcome in load.outcomes.items()}
-    recorded = sum(row.task_ends.cut_off for row in classes if not (row.has_load or row.is_holding))
-    common = max(scheduled.pop(COMMON, 0), recorded)
-    if cut := common + sum(scheduled.values()):
-        yield f"{plural(cut, 'task')} {'was' if cut == 1 else 'were'} still running at the end"

@@ -14,7 +14,6 @@ from swarmproof.judge.checks.load.account import (
     ClassLoad,
     WorkerLoad,
     classes_of,
-    describe_load,
     peak_users,
     workers_of,
 )
@@ -28,6 +27,7 @@ from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.checks.load.queues import observations_of_queues
 from swarmproof.judge.checks.load.redirects import unreached_pages
 from swarmproof.judge.checks.load.schedules import observations_of_schedules, schedule_figures
+from swarmproof.judge.checks.load.summary import describe_load
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
     DIFFERENT_LOAD,

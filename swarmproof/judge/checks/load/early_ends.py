@@ -14,6 +14,7 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.measurements.evidence import QUITS
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.load_kinds import ABORTED_LOAD, BLOCKED_USERS, EARLY_END, UNTIMED_EVENTS
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import BY_HAND, SCRIPT
@@ -106,20 +107,28 @@ def _early_end(case: Case) -> str:
     if load.profile.has_load_or_iterations and (outcomes := load.outcomes):
         if all(outcome.ending in (Ending.COMPLETE, Ending.RUN_TIME) for outcome in outcomes.values()):
             return ""
-        stopped = {name for name, outcome in outcomes.items() if outcome.ending == Ending.STOPPED}
-        cut = [group for group in load.profile.groups if group.is_finite and group.name in stopped]
-        if cut and not load.aborted:
-            what = name_some([group.name or ("its iterations" if group.iterations else "its stages") for group in cut])
-            return f"{_ENDED_BY.get(ending.cause, 'the run was stopped')} after {ran_s:.1f} s, before the end of {what}"
-    if not load.run_time_s:
-        who = _ENDED_BY.get(ending.cause)
-        end = "its last stage was over" if load.stages_s else "its recovery was decided" if ending.cap_s else ""
-        return f"{who} after {ran_s:.1f} s, before {end}" if who and end else ""
-    if load.ended_by_script:
-        return f"the script ended the run after {ran_s:.1f} s of {load.run_time_s:g} s"
-    if case.info.interrupted and ran_s < load.run_time_s - _EARLY_BY_S:
-        return f"the run was stopped by hand after {ran_s:.1f} s of {load.run_time_s:g} s"
+        if (cut := _stopped_groups(load)) and not load.aborted:
+            who = _ENDED_BY.get(ending.cause, "the run was stopped")
+            return f"{who} after {ran_s:.1f} s, before the end of {name_some(cut)}"
+    if load.run_time_s:
+        return _end_before_run_time(case, load.start_ns, ran_s, load.run_time_s)
+    end = "its last stage was over" if load.stages_s else "its recovery was decided" if ending.cap_s else ""
+    return f"{_ENDED_BY[ending.cause]} after {ran_s:.1f} s, before {end}" if ending.cause in _ENDED_BY and end else ""
+
+
+def _stopped_groups(load: LoadInfo) -> list[str]:
+    """Name the parts of the load that were stopped before their planned end."""
+    stopped = {name for name, outcome in load.outcomes.items() if outcome.ending == Ending.STOPPED}
+    cut = (group for group in load.profile.groups if group.is_finite and group.name in stopped)
+    return [group.name or ("its iterations" if group.iterations else "its stages") for group in cut]
+
+
+def _end_before_run_time(case: Case, start_ns: int, ran_s: float, run_time_s: float) -> str:
+    if case.info.load.ended_by_script:
+        return f"the script ended the run after {ran_s:.1f} s of {run_time_s:g} s"
+    if case.info.interrupted and ran_s < run_time_s - _EARLY_BY_S:
+        return f"the run was stopped by hand after {ran_s:.1f} s of {run_time_s:g} s"
     until_s = case.latency.evidence.users_until_s if case.latency is not None else None
-    if until_s is not None and (active_s := until_s + 1 - load.start_ns / 1e9) < ran_s - _EARLY_BY_S:
-        return f"all users had stopped after {max(active_s, 1):.0f} s of {load.run_time_s:g} s"
+    if until_s is not None and (active_s := until_s + 1 - start_ns / 1e9) < ran_s - _EARLY_BY_S:
+        return f"all users had stopped after {max(active_s, 1):.0f} s of {run_time_s:g} s"
     return ""

@@ -227,14 +227,8 @@ class FailedLoad:
 
     def _failed_names(self, skipped: Collection[str | None], expected: Collection[str | None]) -> Iterator[_Failure]:
         parts: dict[str, _Requests] = {user_class.name: user_class.recorded.requests for user_class in self._classes}
-        # By the form of a name, such as "GET /items/#": the counts of each such name in each class.
-        similar: dict[str, list[Sequence[int]]] = defaultdict(list)
-        for name, counts in self._all.items():
-            similar[without_ids(name)] += [requests[name] for requests in parts.values() if name in requests] or [
-                counts
-            ]
-        left = {name for name in self._all if self._latency.evidence.role_of(name) in (Role.REQUEST, Role.SETUP)}
-        left = left.difference(skipped, self._answered_wrongly)
+        similar = self._counts_by_form()
+        left = self._judged_names().difference(skipped)
         for class_name, requests in {"": self._all, **(parts if len(parts) > 1 else {})}.items():
             attempts = +Counter(
                 {name: self._attempts(name, row) for name, row in requests.items() if name in left and not row[OK]}
@@ -248,6 +242,19 @@ class FailedLoad:
                 if _is_systematic(count, rows) and not all(map(self._only_met_faults, names)):
                     left.difference_update(names, [_folded_row(subject)] if names[1:] else ())
                     yield _Failure(subject, names, count, class_name)
+
+    def _judged_names(self) -> set[str]:
+        """Return the names of requests, apart from those whose wrong replies the protocol check reports."""
+        names = {name for name in self._all if self._latency.evidence.role_of(name) in (Role.REQUEST, Role.SETUP)}
+        return names.difference(self._answered_wrongly)
+
+    def _counts_by_form(self) -> dict[str, list[Sequence[int]]]:
+        """Return, for each form of a name such as "GET /items/#", the counts of each such name in each class."""
+        similar: dict[str, list[Sequence[int]]] = defaultdict(list)
+        for name, counts in self._all.items():
+            of_classes = [row.recorded.requests[name] for row in self._classes if name in row.recorded.requests]
+            similar[without_ids(name)] += of_classes or [counts]
+        return similar
 
     def _routes(self, attempts: Mapping[str, int], requests: _Requests) -> dict[str, list[str]]:
         """Group failed names. Those that differ in words, and each failed repeatedly, are different pages."""

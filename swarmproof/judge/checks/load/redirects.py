@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from swarmproof.core.message import SERVER_LOG, TRY
 from swarmproof.core.units import NS_PER_S
@@ -18,47 +18,64 @@ from swarmproof.records.service.interruptions import Interruption, InterruptionE
 from swarmproof.records.service.routes import NEW_PAGES, route_of
 
 
-def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -> Iterator[Observation]:
-    """A form leads to its result and `/` to a start page, so these count only if they lead to a form of `on_start`."""
-    destinations: dict[str, Counter[str]] = defaultdict(Counter)
-    for (route, destination), seconds in latency.evidence.redirects.seconds.items():
-        destinations[route][destination] = seconds.total()
-    successes, sessions, at_start = Counter[str](), Counter[str](), set[str]()
-    for account in latency.evidence.load.classes.values() if destinations else ():
-        for name, outcomes in account.requests.items():
-            successes[route_of(name)] += outcomes[OK]
-        sessions.update(dict.fromkeys(map(route_of, account.requests), account.visits or account.started))
-        at_start.update(route_of(name.partition("?")[0]) for name in account.start_requests)
+class _Redirects:
+    """Where each route was redirected to, and how the users requested it."""
 
-    kinds: dict[tuple[str, str], set[RedirectKind]] = defaultdict(set)
-    for diversion in latency.evidence.diverted_samples.seconds:
-        kinds[route_of(diversion.operation), diversion.page].add(diversion.kind)
+    def __init__(self, latency: LatencyStore) -> None:
+        self.destinations: dict[str, Counter[str]] = defaultdict(Counter)
+        for (route, destination), seconds in latency.evidence.redirects.seconds.items():
+            self.destinations[route][destination] = seconds.total()
+        self.successes, self.sessions = Counter[str](), Counter[str]()
+        #: The routes that `on_start` requests.
+        self.at_start = set[str]()
+        for account in latency.evidence.load.classes.values():
+            for name, outcomes in account.requests.items():
+                self.successes[route_of(name)] += outcomes[OK]
+            self.sessions.update(dict.fromkeys(map(route_of, account.requests), account.visits or account.started))
+            self.at_start.update(route_of(name.partition("?")[0]) for name in account.start_requests)
+        self._kinds: dict[tuple[str, str], set[RedirectKind]] = defaultdict(set)
+        for diversion in latency.evidence.diverted_samples.seconds:
+            self._kinds[route_of(diversion.operation), diversion.page].add(diversion.kind)
 
-    def is_suspect(route: str, destination: str) -> bool:
-        if (known := kinds[route, destination]) and all(kind.is_answer for kind in known):
+    def is_suspect(self, route: str, destination: str) -> bool:
+        """A form leads to its result and `/` to a start page, so these count only on the way to a login."""
+        if (known := self._kinds[route, destination]) and all(kind.is_answer for kind in known):
             return False
         is_page = route.startswith("GET ") and route != "GET /" and destination != NEW_PAGES
         # What each user sends only once is typically its login or logout.
-        is_repeated = successes[route] >= max(REPEATED, sessions[route] + 1)
-        return is_repeated and (is_page or f"POST {destination}" in at_start)
+        is_repeated = self.successes[route] >= max(REPEATED, self.sessions[route] + 1)
+        return is_repeated and (is_page or f"POST {destination}" in self.at_start)
 
-    found = dict(_after_failed_logins(latency, faults, at_start, successes)) if destinations else {}
-    for route, counts in sorted(destinations.items()):
+    def is_beyond_chance(self, route: str, destination: str, lasting: Sequence[Interruption]) -> bool:
+        """If a page redirects now and then, the last requests of some users are redirected by chance."""
+        count, in_a_row = sum(row.failures for row in lasting), max(row.failures / row.users for row in lasting)
+        share = min(max(self.destinations[route][destination] - count, 0) / max(self.successes[route] - count, 1), 1)
+        return count >= REPEATED and share**in_a_row * self.sessions[route] < BY_CHANCE
+
+
+def unreached_pages(latency: LatencyStore, faults: Sequence[FaultPeriod] = ()) -> Iterator[Observation]:
+    """Describe the routes that were never reached, and then those that some users no longer reached."""
+    if not latency.evidence.redirects.seconds:
+        return
+    redirects = _Redirects(latency)
+    found = dict(_after_failed_logins(latency, faults, redirects.at_start, redirects.successes))
+    for route, counts in sorted(redirects.destinations.items()):
         ((destination, count),) = counts.most_common(1)
-        if count >= successes[route] and is_suspect(route, destination):
+        if count >= redirects.successes[route] and redirects.is_suspect(route, destination):
             found[route] = f"all {grouped(count)} requests for {route} were redirected to {destination}"
     step = f"run {TRY} to see the redirect; if it is intended, add {tolerate_options('redirects', found)}"
     for route, text in found.items():
         yield Observation(UNREACHED_PAGE, route, text, next_step=step)
+    lost = {
+        route: rows
+        for (route, destination), rows in sorted(_lasting_redirects(latency, faults).items())
+        if route not in found
+        if redirects.is_beyond_chance(route, destination, rows) and redirects.is_suspect(route, destination)
+    }
+    yield from _of_lost_pages(lost)
 
-    lost = {}
-    for (route, destination), rows in sorted(_lasting_redirects(latency, faults).items()) if destinations else ():
-        count, in_a_row = sum(row.failures for row in rows), max(row.failures / row.users for row in rows)
-        # If a page redirects now and then, the last requests of some users are redirected by chance.
-        share = min(max(destinations[route][destination] - count, 0) / max(successes[route] - count, 1), 1)
-        is_clear = count >= REPEATED and share**in_a_row * sessions[route] < BY_CHANCE
-        if is_clear and route not in found and is_suspect(route, destination):
-            lost[route] = rows
+
+def _of_lost_pages(lost: Mapping[str, Sequence[Interruption]]) -> Iterator[Observation]:
     step = f"look up the first redirect in {SERVER_LOG}; if it is intended, add {tolerate_options('redirects', lost)}"
     for route, rows in lost.items():
         users, total = plural(sum(row.users for row in rows), "user"), grouped(sum(row.failures for row in rows))

@@ -38,22 +38,11 @@ def size_load(load: LoadInfo, latency: LatencyStore | None, *, has_faults: bool 
     """Runs of releases up to 0.3.0 lack the CPU time, and get an empty result."""
     if latency is None or not load.generator_cpu_s or not (requests := sum(latency.measured().outcomes())):
         return Sizing()
+    if (rates := _request_rates(load, latency)) is None:
+        return Sizing()
     had, users = max(1, load.generator_processes - len(load.lost_workers)), 0
-    closed, rates = dict(latency.evidence.load.classes), []
-    common_requests = sum(latency.outcomes())
-    for group in load.profile.class_groups:
-        account = closed.pop(group.name, ClassAccount())
-        common_requests -= (sent := sum(map(sum, account.requests.values())))
-        per_task = sent / max(account.task_starts.total(), 1)
-        rates.append(peak_rate(group) * per_task if group.rate else _request_rate(account, latency))
-    if load.rate and load.issued:
-        if not (peak := sum(peak_rate(group) for group in load.rate_groups if group.is_common)):
-            return Sizing()
-        rates.append(peak * common_requests / load.issued)
-        if not has_faults:  # an outage occupies any number of users
-            users = math.ceil(peak * _arrival_s(load, latency) / UTILIZATION)
-    else:
-        rates += [_request_rate(account, latency) for account in closed.values()]
+    if load.rate and load.issued and not has_faults:  # an outage occupies any number of users
+        users = math.ceil(_common_peak(load) * _arrival_s(load, latency) / UTILIZATION)
     rate, is_full_throttle = sum(filter(math.isfinite, rates)), math.inf in rates
     cores = rate * load.generator_cpu_s / requests
     processes = cores / UTILIZATION
@@ -65,6 +54,24 @@ def size_load(load: LoadInfo, latency: LatencyStore | None, *, has_faults: bool 
         return Sizing(cores, users=users if users > load.target_users else 0)
     fits = load.fast_requests_would_help and processes * _FAST_REQUESTS_COST <= had
     return Sizing(cores, math.ceil(processes), fits_with_fast_requests=fits)
+
+
+def _request_rates(load: LoadInfo, latency: LatencyStore) -> list[float] | None:
+    """Return the requests a second that each part of the load asks for at its peak; None if that is unknown."""
+    closed, rates = dict(latency.evidence.load.classes), []
+    common_requests = sum(latency.outcomes())
+    for group in load.profile.class_groups:
+        account = closed.pop(group.name, ClassAccount())
+        common_requests -= (sent := sum(map(sum, account.requests.values())))
+        per_task = sent / max(account.task_starts.total(), 1)
+        rates.append(peak_rate(group) * per_task if group.rate else _request_rate(account, latency))
+    if not (load.rate and load.issued):
+        return rates + [_request_rate(account, latency) for account in closed.values()]
+    return [*rates, peak * common_requests / load.issued] if (peak := _common_peak(load)) else None
+
+
+def _common_peak(load: LoadInfo) -> float:
+    return sum(peak_rate(group) for group in load.rate_groups if group.is_common)
 
 
 def _request_rate(account: ClassAccount, latency: LatencyStore) -> float:
