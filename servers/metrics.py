@@ -18,7 +18,7 @@ import gevent.pywsgi
 import orjson
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
-from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from prometheus_client.registry import Collector
 
 from swarmproof.servers.connection_group import ConnectionGroup
@@ -116,7 +116,7 @@ def serve_metrics_port(
             return METHOD_NOT_ALLOWED
         if path == "/clients":
             return "200 OK", "application/json", orjson.dumps(clients(group) if group is not None else [])
-        return "200 OK", CONTENT_TYPE_LATEST, generate_latest(registry)
+        return "200 OK", CONTENT_TYPE_PLAIN_0_0_4, generate_latest(registry)
 
     return SideDoor(event, host, port, respond)
 

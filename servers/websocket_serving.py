@@ -19,7 +19,7 @@ from functools import partial
 from typing import Any, NamedTuple, cast
 
 from prometheus_client import CollectorRegistry
-from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from websockets.frames import Frame, Opcode
 
 from swarmproof.protocols.websocket import (
@@ -157,7 +157,7 @@ class WebSocketService:
         if path == "/health" and "upgrade" not in headers:
             return HttpAnswer(200, "ok\n")
         if self.metrics_here and path == "/metrics" and "upgrade" not in headers:
-            return HttpAnswer(200, generate_latest(self.registry).decode(), CONTENT_TYPE_LATEST)
+            return HttpAnswer(200, generate_latest(self.registry).decode(), CONTENT_TYPE_PLAIN_0_0_4)
         return None
 
 

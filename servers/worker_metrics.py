@@ -17,7 +17,7 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import Metric
-from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.registry import Collector
 
@@ -104,7 +104,7 @@ class _Handler(BaseHTTPRequestHandler):
         if path == "/clients":
             self._answer(200, JSON, json.dumps(all_clients(answers)).encode())
         else:
-            self._answer(200, CONTENT_TYPE_LATEST, add_up(answers))
+            self._answer(200, CONTENT_TYPE_PLAIN_0_0_4, add_up(answers))
 
     do_HEAD = do_GET
 

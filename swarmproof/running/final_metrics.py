@@ -12,7 +12,7 @@ from socketserver import TCPServer, ThreadingMixIn
 from typing import TYPE_CHECKING, Any, Final
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
-lazy from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+lazy from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 
 from swarmproof.records.marks import as_of_now
 from swarmproof.records.run.faults import read_faults
@@ -78,7 +78,7 @@ class FinalMetrics:
             yield b"the load is over; the metrics remain at /metrics for their scrapers\n"
             return
         body = self._handover.text.encode() + generate_latest(_Outcome(Path(self._handover.run), exit_code))
-        headers = {"Content-Type": CONTENT_TYPE_LATEST, "X-Content-Type-Options": "nosniff"}
+        headers = {"Content-Type": CONTENT_TYPE_PLAIN_0_0_4, "X-Content-Type-Options": "nosniff"}
         start_response("200 OK", [*headers.items(), ("Content-Length", str(len(body)))])
         yield body
         scrapers.note(request, has_result=exit_code is not None)

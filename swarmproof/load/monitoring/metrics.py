@@ -19,7 +19,7 @@ from locust.env import Environment
 from locust.runners import STATE_MISSING, MasterRunner
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
-from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
+from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from prometheus_client.registry import Collector
 from prometheus_client.samples import Sample
 
@@ -356,7 +356,7 @@ class MetricsServer:
             return
         has_result = self._run is None or self._run.result() != PENDING
         body = scrape(self._registry)
-        start_response("200 OK", [("Content-Type", CONTENT_TYPE_LATEST), ("Content-Length", str(len(body)))])
+        start_response("200 OK", [("Content-Type", CONTENT_TYPE_PLAIN_0_0_4), ("Content-Length", str(len(body)))])
         yield body
         if environ["REQUEST_METHOD"] == "GET":
             self._scrapers.note(environ, has_result=has_result)
@@ -401,7 +401,7 @@ def serve(of: Run) -> MetricsServer | None:
     options = environment.parsed_options
     if (web_ui := environment.web_ui) is not None:
         path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
-        headers = {"Content-Type": CONTENT_TYPE_LATEST}
+        headers = {"Content-Type": CONTENT_TYPE_PLAIN_0_0_4}
         view = web_ui.auth_required_if_enabled(lambda: (scrape(registry), headers))
         app_of(web_ui).add_url_rule(path, "metrics", view)
     text = metrics_port(environment)

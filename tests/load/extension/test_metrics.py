@@ -5,6 +5,7 @@ import re
 import signal
 import socket
 import sys
+import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -210,6 +211,8 @@ def test_the_web_ui_has_the_metrics_at_its_own_path(tmp_path: Path, base: str) -
         status, text = wait_until(answer, "the web UI to answer", 60)
         assert status == 200
         assert value(text, "swarmproof_users") == 0
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}{base}/metrics", timeout=60) as reply:
+            assert reply.headers.get_param("version") == "0.0.4", "older scrapers know no other"
     finally:
         locust.close()
 
