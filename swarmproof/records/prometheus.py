@@ -19,6 +19,11 @@ PROMETHEUS_JSON: Final = PROMETHEUS_FORMAT.files
 MIN_SCRAPES: Final = 3
 
 
+def is_hint(warning: str) -> bool:
+    """Thanos and Prometheus 2.48 to 2.53 put remarks on the query among the warnings. No data is missing."""
+    return warning.startswith("PromQL info:")
+
+
 class Gap(NamedTuple):
     """Scrapes of one target that did not come, from when the first was due until the next one or the end."""
 
@@ -55,7 +60,7 @@ class Answer:
     series: tuple[Series, ...] = ()
     problem: str = ""
     next_step: str = ""
-    #: The server's warnings, which mean that data may be missing.
+    #: The server's warnings, which mean that data may be missing unless they are hints.
     warnings: tuple[str, ...] = ()
     #: The number of series beyond the limits of the record.
     omitted: int = 0

@@ -1,22 +1,19 @@
 """Asks all queries of a plan about one period, within bounds on time and size."""
 
-import math
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.records.prometheus import Answer, Answers, Series
+from swarmproof.records.prometheus import Answer, Answers, Series, is_hint
+from swarmproof.records.promql import reach_of, selectors_of
 from swarmproof.running.plan.prometheus_table import PrometheusTable
-from swarmproof.running.prometheus.api import Api, Matrix, QueryError, RawSeries, Steps
-from swarmproof.running.prometheus.promql import selectors_of
-from swarmproof.running.prometheus.scrapes import late_start, scraped_series, sources_of, timestamps_query
+from swarmproof.running.prometheus.api import Api, Matrix, QueryError
+from swarmproof.running.prometheus.period import Period
+from swarmproof.running.prometheus.scrape_queries import ScrapeQueries, shortest_interval_s
+from swarmproof.running.prometheus.scrapes import late_start, scraped_series
 
-#: The API refuses more than 11,000 points for a series.
-MAX_STEPS: Final = 10_000
-#: The period before the load gives the interval of the scrapes and the usual values. It is the API's lookback.
-MARGIN_S: Final = 300.0
 #: These bound the record of one query to a few megabytes.
 MAX_SERIES: Final = 100
 MAX_POINTS: Final = 200_000
@@ -26,27 +23,11 @@ _MAX_WARNINGS: Final = 5
 #: For all requests together, apart from the plan's `wait`.
 WITHIN_S: Final = 90.0
 _ASK_AGAIN_S: Final = 2.0
+#: While scrapes are awaited, only this much of the load's end is asked about.
+_AWAITED_S: Final = 60.0
 
 EMPTY: Final = "the query returned no series"
 _CHECK_NAMES: Final = "check its metric names and labels, and that Prometheus scrapes them"
-
-
-class _Period(NamedTuple):
-    """`begin_s` is on the server's clock, which is `ahead_s` ahead of the monotonic one."""
-
-    begin_s: float
-    length_s: float
-    ahead_s: float
-
-    def steps(self) -> Steps:
-        """They are whole seconds, because a caching frontend would align them otherwise."""
-        end_s = min(time.monotonic() + self.ahead_s, self.begin_s + self.length_s + MARGIN_S)
-        step_s = math.ceil((self.length_s + 2 * MARGIN_S) / MAX_STEPS)
-        first, last = math.floor((self.begin_s - MARGIN_S) / step_s), math.ceil(end_s / step_s)
-        return Steps(first * step_s, last * step_s, step_s)
-
-    def since_begin(self, at_s: float) -> float:
-        return round(at_s - self.begin_s, 3)
 
 
 def ask(table: PrometheusTable, begin_s: float, end_s: float, on_wait: Callable[[], None] = lambda: None) -> Answers:
@@ -59,14 +40,13 @@ def ask(table: PrometheusTable, begin_s: float, end_s: float, on_wait: Callable[
     try:
         now_s = api.now()
         ahead_s, offset_s = now_s - time.monotonic(), round(now_s - time.time(), 3)
-        period = _Period(begin_s + ahead_s, end_s - begin_s, ahead_s)
-        awaited = [name for name in found if _update(found, name, api, table.queries[name], period)]
-        until_s = time.monotonic() + table.wait
-        if awaited and table.wait:
+        period = Period(begin_s + ahead_s, end_s - begin_s)
+        late = {name: query for name, query in table.queries.items() if _update(found, name, api, query, period)}
+        if late and table.wait:
             on_wait()
-        while awaited and (left_s := until_s - time.monotonic()) > 0:
-            time.sleep(min(_ASK_AGAIN_S, left_s))
-            awaited = [name for name in awaited if _update(found, name, api, table.queries[name], period)]
+            _await_scrapes(api, list(late.values()), period.last(_AWAITED_S), table.wait)
+            for name, query in late.items():
+                _update(found, name, api, query, period)
     except QueryError as error:
         found = {name: _failed(answer.query, error) for name, answer in found.items()}
     except KeyboardInterrupt:
@@ -78,7 +58,7 @@ def _failed(query: str, error: QueryError) -> Answer:
     return Answer(redact(query), problem=error.problem.sentence, next_step=error.problem.next_step)
 
 
-def _update(found: dict[str, Answer], name: str, api: Api, query: str, period: _Period) -> bool:
+def _update(found: dict[str, Answer], name: str, api: Api, query: str, period: Period) -> bool:
     """Ask one query, and return whether a scrape may be still to come. An error keeps an earlier answer."""
     try:
         found[name], is_awaited = _answer(api, query, period)
@@ -89,44 +69,51 @@ def _update(found: dict[str, Answer], name: str, api: Api, query: str, period: _
     return is_awaited
 
 
-def _answer(api: Api, query: str, period: _Period) -> tuple[Answer, bool]:
-    steps, since_begin = period.steps(), period.since_begin
-    matrix = _nonempty(api.query_range(query, steps))
-    sources, warnings = [], []
-    for selector in selectors_of(query):
-        timestamps = api.query_range(timestamps_query(selector, matrix.series), steps)
-        shifted = [
-            RawSeries(labels, {since_begin(step): since_begin(at_s) for step, at_s in values.items()})
-            for labels, values in timestamps.series
-            if all(map(math.isfinite, values.values()))
-        ]
-        sources += sources_of(shifted, period.length_s, steps.step)
-        warnings += timestamps.warnings
-    if not sources:
-        raise QueryError("the query reads no metric that was scraped during the load", next_step=_CHECK_NAMES)
-    # The first answer only gave the labels. A scrape that has arrived since then would get the value before it.
-    matrix = _nonempty(api.query_range(query, steps))
-    during = [
-        RawSeries(labels, {since_begin(step): value for step, value in values.items()})
-        for labels, values in matrix.series
-        if any(0 <= since_begin(step) < period.length_s + steps.step for step in values)
-    ]
+def _await_scrapes(api: Api, queries: list[str], period: Period, wait_s: float) -> None:
+    until_s = time.monotonic() + wait_s
+    while queries and (left_s := until_s - time.monotonic()) > 0:
+        time.sleep(min(_ASK_AGAIN_S, left_s))
+        queries = [query for query in queries if _is_awaited(ScrapeQueries(api, period), query, period)]
+
+
+def _is_awaited(own: ScrapeQueries, query: str, period: Period) -> bool:
+    try:
+        return any(source.is_awaited for source in own.sources(own.metrics(selectors_of(query)), period.steps()))
+    except QueryError:
+        return False
+
+
+def _answer(api: Api, query: str, period: Period) -> tuple[Answer, bool]:
+    # This shows the query's own errors, and its labels. The values are asked for after their timestamps, because a
+    # scrape that arrived in between would get the value before it.
+    first, own = api.query_range(query, period.steps()), ScrapeQueries(api, period)
+    metrics = own.metrics(selectors_of(query))
+    steps = period.steps(shortest_interval_s(metrics))
+    if not (sources := own.sources(metrics, steps, first.series)):
+        raise _unscraped(query) if first.series else _empty(first)
+    matrix = api.query_range(query, steps)
+    shifted = map(period.shifted, matrix.series)
+    during = [one for one in shifted if any(0 <= step < period.length_s + steps.step for step in one.values)]
     if not during:
-        raise QueryError(EMPTY, next_step=_CHECK_NAMES)
+        raise _empty(matrix)
     kept, points, before = [], 0, late_start(sources, steps.step)
     for series in scraped_series(during[:MAX_SERIES], sources, period.length_s):
         points += len(series.points)
         if points <= MAX_POINTS:
             kept.append(_bounded(api, replace(series, gaps=before + series.gaps)))
-    shown = tuple(dict.fromkeys([*matrix.warnings, *warnings]))[:_MAX_WARNINGS]
-    answer = Answer(redact(query), tuple(kept), warnings=shown, omitted=len(during) - len(kept))
+    warnings = sorted(dict.fromkeys([*matrix.warnings, *own.warnings]), key=is_hint)[:_MAX_WARNINGS]
+    answer = Answer(redact(query), tuple(kept), warnings=tuple(warnings), omitted=len(during) - len(kept))
     return answer, any(source.is_awaited for source in sources)
 
 
-def _nonempty(matrix: Matrix) -> Matrix:
-    if not matrix.series:
-        raise QueryError(EMPTY, next_step=matrix.warnings[0] if matrix.warnings else _CHECK_NAMES)
-    return matrix
+def _empty(matrix: Matrix) -> QueryError:
+    return QueryError(EMPTY, next_step=next((one for one in matrix.warnings if not is_hint(one)), _CHECK_NAMES))
+
+
+def _unscraped(query: str) -> QueryError:
+    if reach_of(query).back_s and not selectors_of(query):
+        return QueryError("the query does not read the end of the load", next_step="remove its offset")
+    return QueryError("the query reads no metric that was scraped during the load", next_step=_CHECK_NAMES)
 
 
 def _bounded(api: Api, series: Series) -> Series:

@@ -9,6 +9,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.records.examples.steps import Step
 from swarmproof.records.prometheus import MIN_SCRAPES, Answer, write_answers
+from swarmproof.records.promql import reach_of
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.numbers import some
@@ -68,8 +69,13 @@ def _described(answer: Answer, run_time_s: float | None) -> Iterator[str]:
     yield f"{len(answer.series)} series, scraped every {interval_s:.3g} s"
     if latest:
         yield "now " + " to ".join(dict.fromkeys(f"{value:.4g}" for value in (min(latest), max(latest))))
-    if run_time_s is not None and run_time_s < MIN_SCRAPES * interval_s:
-        yield f"a limit needs {some(MIN_SCRAPES, 'scrape')}, so a run time of {MIN_SCRAPES * interval_s:.0f} s"
+    reach = reach_of(answer.query)
+    needed_s = reach.back_s + reach.ahead_s + MIN_SCRAPES * interval_s
+    if reach.unknown_by:
+        yield f"a limit needs a query without {reach.unknown_by}"
+    elif run_time_s is not None and run_time_s < needed_s:
+        after = f" after the query's range of {reach.back_s:.0f} s" if reach.back_s else ""
+        yield f"a limit needs {some(MIN_SCRAPES, 'scrape')}{after}, so a run time of {needed_s:.0f} s"
     if gap := next((gap for series in answer.series for gap in series.gaps if gap.to_s >= _TRIED_S), None):
         yield f"the latest scrapes of {gap.target} are missing"
     if answer.omitted:

@@ -71,6 +71,20 @@ def test_an_incomplete_answer_passes_nothing() -> None:
         assert judged("max{q} < 1", partial)[1] is None
 
 
+def test_a_partial_answer_misses_nothing_but_omitted_series_and_hints_leave_a_miss() -> None:
+    answer, hint = Answer("sum(up)", (series(CALM),)), 'PromQL info: metric might not be a counter: "served"'
+    assert judged("min{q} >= 1", replace(answer, warnings=(hint, "a store is down"))) == (0, None)
+    assert judged("min{q} >= 1", replace(answer, warnings=(hint,), omitted=1)) == (0, False)
+    assert judged("max{q} < 1", replace(answer, warnings=(hint,))) == (0, True)
+
+
+def test_each_part_of_a_phase_needs_a_whole_range_to_meet_a_limit_but_one_can_miss_it() -> None:
+    calm, high = (Answer("rate(a[20s])", (series([value] * 12),)) for value in (0, 2))
+    assert judged("mean{q} during faults < 1", calm, (1000, 1040)) == (0, True)
+    assert judged("mean{q} during faults < 1", calm, (1000, 1040), (1045, 1060)) == (0, None)
+    assert judged("mean{q} during faults < 1", high, (1000, 1040), (1045, 1060)) == (2, False)
+
+
 def test_a_name_that_a_metric_has_too_needs_its_prefix() -> None:
     store, answer = LatencyStore(), Answer("up", (series(CALM),))
     store.metrics.add({"series": [["q", "", METRIC, 0, []]]})

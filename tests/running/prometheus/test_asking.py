@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Answers, Gap, Series, read_answers, write_answers
+from swarmproof.records.promql import Reach, reach_of, selectors_of
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.running.plan.errors import PlanError
@@ -19,7 +20,6 @@ from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.prometheus_table import PrometheusTable
 from swarmproof.running.plan.schema import parse_plan
 from swarmproof.running.prometheus import api, asking
-from swarmproof.running.prometheus.promql import selectors_of
 from tests.running.prometheus.servers import TOKEN, Reply, serving
 from tests.support.certificates import make_certificates
 
@@ -34,13 +34,36 @@ LENGTH_S = 60
         ("sum by (instance, job) (pool) / on (job) group_left (zone) size", ["pool", "size"]),
         ("SUM(rate(a:b{x=\"}\", y=~'a|b'}[5m])) WITHOUT (le) > bool 1e-3", ["a:b{x=\"}\", y=~'a|b'}"]),
         ('label_replace({__name__="a"}, "b", "$1", "c", "(.*)") # not_this', ['{__name__="a"}']),
-        ("a / b offset 1d + rate(c[1m] @ end()) or vector(0) unless d > Inf", ["a", "d"]),
+        ("a / b offset 1d + rate(c[1m] @ end()) or vector(0) unless d > Inf", ["a", "b", "c", "d"]),
+        ("max_over_time(a[5m:] offset 1h)", []),
         ("max_over_time(deriv(a {b='c'} [1m])[10m:30s]) * 0x1F", ["a{b='c'}"]),
         ("time()", []),
     ],
 )
 def test_the_selectors_of_a_query_are_found(query: str, selectors: list[str]) -> None:
     assert selectors_of(query) == selectors
+
+
+@pytest.mark.parametrize(
+    ("query", "reach"),
+    [
+        ('sum by (a) (up{path="[5m] offset 1h @"}) # [1h]', Reach()),
+        ("rate(a[1m30s]) / rate(b [ 500ms ]) + rate(c[20])", Reach(90)),
+        ("max_over_time((rate(a[1m]) + b)[5m:10s]) + rate(c[2m])", Reach(360)),
+        ("max_over_time(sum(rate(a[1m] offset 10s)) by (b) [5m:] OFFSET 1h)", Reach(3970)),
+        ("rate(a[1m]) + max_over_time(vector(1)[1h:])", Reach(60)),
+        ("a - a offset 1d", Reach(86_400)),
+        ("rate(a[1m] offset -20s)", Reach(40, 20)),
+        ("increase(a[1m] anchored offset 1m)", Reach(120)),
+        ("a + b @ end()", Reach(unknown_by="@")),
+        ("a + b @ 1700000000", Reach(unknown_by="@")),
+        ("rate(a[2 * 1m])", Reach(unknown_by="[2 * 1m]")),
+        ("a offset (1m + 1m)", Reach(unknown_by="offset (...)")),
+        ("rate(a[5i]))) offset", Reach(unknown_by="offset (...)")),
+    ],
+)
+def test_ranges_and_offsets_add_up_to_the_reach_of_a_query(query: str, reach: Reach) -> None:
+    assert reach_of(query) == reach
 
 
 class Fake:
@@ -58,6 +81,8 @@ class Fake:
             return reply({"result": [{"metric": {}, "value": [time.monotonic() + ahead_s, "1"]}]})
         steps = range(int(asked["start"]), int(asked["end"]) + 1, int(asked["step"]))
         self.most_steps = max(self.most_steps, len(steps))
+        if "count_over_time" in asked["query"]:
+            return reply({"result": []})
         zero_s, is_timestamp = round(self.end_s - self.length_s + ahead_s, 1), "timestamp(" in asked["query"]
         result = []
         for name, scrapes in self.scrapes.items():
@@ -138,6 +163,44 @@ def test_an_unusable_answer_becomes_a_problem(sent: Reply, word: str, monkeypatc
     assert word in answer.problem
     assert TOKEN not in answer.problem
     assert answer.problem.isprintable()
+
+
+def refusing(fake: Fake, refusal: Reply, numbers: range, seen: list[float]) -> Handler:
+    def answer(request: BaseHTTPRequestHandler) -> Reply:
+        seen.append(time.monotonic())
+        return refusal if len(seen) in numbers else fake(request)
+
+    return answer
+
+
+@pytest.mark.parametrize("status", [429, 502, 503])
+def test_a_busy_server_is_asked_again_a_few_times(status: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(api, "_BACKOFF", lambda _: 0)
+    fake, busy = Fake(a=range(-25, 60, 15)), Reply(b"busy", status)
+    for number in range(1, 6):  # each request of a query, and that for the time
+        answer = answer_of(refusing(fake, busy, range(number, number + 1), seen := []), fake.end_s - 60, fake.end_s)
+        assert [value for _, value in answer.series[0].points] == list(range(-25, 60, 15))
+        assert len(seen) == 6
+    answer = answer_of(refusing(fake, busy, range(2, 100), seen := []))
+    assert (len(seen), answer.series) == (5, ())
+    assert str(status) in answer.problem
+    assert "url" not in answer.next_step
+
+
+def test_retry_after_is_obeyed_unless_it_is_too_long() -> None:
+    answer_of(refusing(Fake(), Reply(b"", 429, {"Retry-After": "1"}), range(1, 2), seen := []))
+    assert seen[1] - seen[0] >= 1
+    answer = answer_of(refusing(Fake(), Reply(b"", 429, {"Retry-After": "3600"}), range(1, 2), seen := []))
+    assert (len(seen), "429" in answer.problem) == (1, True)
+
+
+@pytest.mark.parametrize(("status", "kind"), [(503, "timeout"), (422, "execution")])
+def test_a_failure_of_our_own_query_is_neither_repeated_nor_blamed_on_the_users(status: int, kind: str) -> None:
+    error = Reply(json.dumps({"status": "error", "errorType": kind}).encode(), status)
+    answer = answer_of(refusing(Fake(), error, range(3, 100), seen := []))
+    assert len(seen) == 3
+    assert answer.problem.startswith("the query works")
+    assert answer.next_step != api.CORRECT
 
 
 def test_a_redirect_gets_no_request() -> None:
