@@ -12,7 +12,7 @@ availability      when its requests succeeded, failed and waited
 symptoms          which failures and waits are unusual
 periods           the outages that these make, with their bounds
 reconnects        whether the script may have caused an outage by how it reconnected
-decision          whether a name recovered, and why, from the facts that the later modules record
+decision          whether a name recovered, and why; its `passes` gather the facts with the later modules
 detection         the outages of a timeline after faults
 subjects          the request names that are examined, alone and together
 silence           periods in which a busy name has no request at all

@@ -8,15 +8,15 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from itertools import pairwise
-from typing import Final
+from itertools import pairwise, starmap
+from typing import Final, NamedTuple
 
 from swarmproof.judge.outages.availability import GAP_S, HANGS_S, Availability, Sign, count_of
 from swarmproof.judge.outages.baseline import BY_CHANCE, ENOUGH, IN_A_ROW, KEPT, LUCK, Counts, chance_of, shows_recovery
 from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.facts import LateFailures
 from swarmproof.judge.outages.detection import IN_FLIGHT_S, RELAPSE_S, Impact, Outage, only_slows
-from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, successes_needed
+from swarmproof.judge.outages.periods import FAILED, HUNG, MIN_FAILURES, TOO_RARE, Incident, Period, successes_needed
 from swarmproof.judge.outages.request_timeline import STALL_FACTOR
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, Requests
 from swarmproof.judge.outages.symptoms import MIN_UNPLANNED_SHARE
@@ -100,13 +100,20 @@ class Closing:
         """Yield the names whose failures neither the baseline nor a known outage explains, or else all together."""
         yield from self._flapping()
         yield from self._left_hanging()
-        latency, end_s, faults = self._requests.latency, self._requests.end_s, self._faults
-        since = int(self._over_s) or None
+        if self._has_failures_to_compare():
+            yield from self._still_failing()
+
+    def _has_failures_to_compare(self) -> bool:
+        """Whether requests failed, and others worked. Without a fault, the baseline must have only successes."""
+        latency, since = self._requests.latency, int(self._over_s) or None
         if not any(latency.without_response[name] or any(latency.outcomes(name, since)[1:3]) for name in self._names):
-            return  # nothing has failed, so the timelines need not be read
+            return False  # nothing has failed, so the timelines need not be read
         whole = self.whole
-        if not whole.failures or not whole.good or (not faults and (whole.usual.failed or not whole.usual.ok)):
-            return
+        has_baseline = self._faults or (whole.usual.ok and not whole.usual.failed)
+        return bool(whole.failures and whole.good and has_baseline)
+
+    def _still_failing(self) -> Iterator[Incident]:
+        whole, end_s, faults = self.whole, self._requests.end_s, self._faults
         first_s = max(whole.failures[0].first_s, whole.usual_until)
         deadline_s = faults[-1].deadline_s if faults else first_s + self._requests.bound_s
         down = {outage.name for outage in self._outages if not outage.has_ended}
@@ -208,45 +215,73 @@ def _final_hangs(line: Availability, requests: Requests) -> list[Sign]:
     return [burst for burst in later if burst.took_s >= least_s and burst.ended_s >= line.end_s - IN_FLIGHT_S]
 
 
+class _LateCounts(NamedTuple):
+    """The requests during the late failures of one name, and what is ordinary for that name and for all."""
+
+    late: Counts
+    #: Those of all names in the same period.
+    together: Counts
+    #: The baseline, and the later requests beside the outages.
+    usual: Counts
+    usual_together: Counts
+    #: How likely the failures are for a server that has recovered.
+    chance: float
+
+
 def weigh_late_failures(impact: Impact, whole: Availability, timeline: Callable[[str], Availability]) -> None:
     """Note whether the failures of each name after the deadline may be ordinary ones that a short baseline hides."""
     missed = {name: outage for name, outage in impact.outages.items() if outage.facts.is_late}
-    deadline_s, next_s = impact.deadline_s, impact.next_s
     over_s = max((outage.last_s for outage in missed.values()), default=0.0) + GAP_S
     for name, outage in missed.items():
-        parts = [part for part in outage.incidents if part.last_s >= deadline_s]
+        parts = [part for part in outage.incidents if part.last_s >= impact.deadline_s]
         if whole.blur_s or not parts or any(part.symptom != FAILED for part in parts):
             continue  # a hang is never ordinary, and whole seconds are too coarse for these counts
-        line, period = timeline(name), (max(deadline_s, parts[0].first_s), outage.last_s + GAP_S)
-        late, together, closing = line.between(*period), whole.between(*period), line.between(deadline_s, next_s)
-        if not late.failed or any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, period[1] - RELAPSE_S)):
-            continue
-        # What is ordinary for this name and for all: the baseline, and the later requests beside the outages.
-        usual = line.usual.plus(closing.minus(late))
-        beside = whole.between(over_s, next_s) if len(missed) > 1 else whole.between(deadline_s, next_s).minus(late)
-        others = whole.usual.plus(beside)
-        pairs = [(usual, late), (line.usual, closing), (others, together), (whole.usual, together)]
-        # After a recovery, the successes of other names interrupt a run of failures too.
-        is_unbroken = not late.ok and not (outage.has_resumed and together.ok)
-        if not usual.failed and not late.ok:  # it went from all successes to none
-            pairs.append((others, late))
-        chance = min(chance_of(*pair) for pair in pairs)
-        is_flaky = bool(usual.failed or others.failed)
-        is_plain = together.failed >= MIN_FAILURES or not outage.has_ended or chance < _UNLIKELY
-        # Chosen from many periods, one that began after a recovery needs more.
-        is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
-        if is_proven or (is_unbroken and is_plain and not is_flaky):
-            is_certain = is_unbroken and together.failed >= IN_A_ROW
-            outage.note(late_chance=0.0 if is_certain else chance)
-        elif is_flaky and chance > LUCK and outage.has_ended:
-            last_s = max((burst.last_s for burst in line.failures_in(0, deadline_s)), default=0.0)
-            early = (part for part in outage.incidents if part.first_s < deadline_s)
-            outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
-            outage.note(late_failures=LateFailures.ORDINARY)
-        else:
-            outage.note(late_failures=LateFailures.UNCLEAR, failed_late=late.failed)
-            # Failures that may be ordinary miss no `recovery` limit either.
-            outage.incidents = [replace(part, is_suspicion=part.first_s > deadline_s) for part in outage.incidents]
+        line, period = timeline(name), (max(impact.deadline_s, parts[0].first_s), outage.last_s + GAP_S)
+        was_abandoned = any(wait.ending == Ending.ABANDONED for wait in line.waits_in(0, period[1] - RELAPSE_S))
+        if line.between(*period).failed and not was_abandoned:
+            counts = _count_late(line, whole, impact, period, all_over_s=over_s if len(missed) > 1 else None)
+            _note_late_failures(outage, counts, line, impact)
+
+
+def _count_late(
+    line: Availability, whole: Availability, impact: Impact, period: Period, *, all_over_s: float | None
+) -> _LateCounts:
+    """Count the requests around a `period` of late failures. If several names have some, `all_over_s` is their end."""
+    deadline_s, next_s = impact.deadline_s, impact.next_s
+    late, together, closing = line.between(*period), whole.between(*period), line.between(deadline_s, next_s)
+    beside = whole.between(deadline_s, next_s).minus(late) if all_over_s is None else whole.between(all_over_s, next_s)
+    usual, usual_together = line.usual.plus(closing.minus(late)), whole.usual.plus(beside)
+    pairs = [(usual, late), (line.usual, closing), (usual_together, together), (whole.usual, together)]
+    if not usual.failed and not late.ok:  # it went from all successes to none
+        pairs.append((usual_together, late))
+    return _LateCounts(late, together, usual, usual_together, min(starmap(chance_of, pairs)))
+
+
+def _note_late_failures(outage: Outage, counts: _LateCounts, line: Availability, impact: Impact) -> None:
+    """Note whether they are unusual, ordinary or unclear. Only unusual ones remain a proven part of the outage."""
+    late, together, chance, deadline_s = counts.late, counts.together, counts.chance, impact.deadline_s
+    # After a recovery, the successes of other names interrupt a run of failures too.
+    is_unbroken = not late.ok and not (outage.has_resumed and together.ok)
+    is_flaky = bool(counts.usual.failed or counts.usual_together.failed)
+    is_plain = together.failed >= MIN_FAILURES or not outage.facts.is_over or chance < _UNLIKELY
+    # Chosen from many periods, one that began after a recovery needs more.
+    is_proven = chance < BY_CHANCE / (10 if outage.has_resumed else 1)
+    if is_proven or (is_unbroken and is_plain and not is_flaky):
+        is_certain = is_unbroken and together.failed >= IN_A_ROW
+        outage.note(late_chance=0.0 if is_certain else chance)
+    elif is_flaky and chance > LUCK and outage.facts.is_over:
+        outage.note(late_failures=LateFailures.ORDINARY)
+        _end_by_deadline(outage, line, impact)
+    else:
+        outage.note(late_failures=LateFailures.UNCLEAR, failed_late=late.failed)
+        # Failures that may be ordinary miss no `recovery` limit either.
+        outage.incidents = [replace(part, is_suspicion=part.first_s > deadline_s) for part in outage.incidents]
+
+
+def _end_by_deadline(outage: Outage, line: Availability, impact: Impact) -> None:
+    last_s = max((burst.last_s for burst in line.failures_in(0, impact.deadline_s)), default=0.0)
+    early = (part for part in outage.incidents if part.first_s < impact.deadline_s)
+    outage.set_incidents([replace(part, last_s=min(part.last_s, last_s)) for part in early], impact.begin_s)
 
 
 def lingering_until_s(impact: Impact, whole: Availability) -> float:
@@ -268,7 +303,7 @@ def lingering_until_s(impact: Impact, whole: Availability) -> float:
 
 def note_lingering_failures(impact: Impact, timeline: Callable[[str], Availability]) -> None:
     """Count the failures that linger past the deadline, unless the outage of some name says more."""
-    if impact.has_unmet_deadline:
+    if impact.has_troubled_name:
         return
     for name in (name for name, until_s in impact.harmed_until_s.items() if until_s > impact.deadline_s):
         if late := count_of(timeline(name).failures_in(impact.deadline_s, impact.lingering_until_s)):
@@ -278,7 +313,8 @@ def note_lingering_failures(impact: Impact, timeline: Callable[[str], Availabili
 def note_waves(impact: Impact, timeline: Callable[[str], Availability]) -> None:
     """Note of each late outage whether the time since its last failure is like the gaps between its waves."""
     for name, outage in impact.outages.items():
-        if outage.is_late and (failures := (line := timeline(name)).failures_in(impact.healed_s, outage.end_s)):
+        was_late = outage.facts.has_proven_miss and outage.facts.is_over
+        if was_late and (failures := (line := timeline(name)).failures_in(impact.healed_s, outage.end_s)):
             gaps = ((earlier.last_s, later.first_s) for earlier, later in pairwise(failures))
             worked_s = max((end - begin for begin, end in gaps if line.successes.between(begin, end)), default=0.0)
             # A timeout is dated when it was sent, so the last seconds of a load seem to have none.

@@ -4,6 +4,7 @@ import math
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 from swarmproof.core.intervals import joined
@@ -43,7 +44,7 @@ IN_FLIGHT_S: Final = 0.25
 _SLOWING_TOXICS: Final = frozenset({"latency", "jitter", "bandwidth", "slicer"})
 
 
-@dataclass(slots=True)
+@dataclass
 class Outage:
     """What happened to one request name in one window. Times are seconds of the monotonic clock."""
 
@@ -63,16 +64,17 @@ class Outage:
     incidents: list[Incident] = field(default_factory=list)
     #: When the last request that hung in an outage was given up. That is the client's timeout, and no recovery time.
     timed_out_s: float = 0.0
-    #: What follows from the facts so far. A pass may read it to find the names for which its fact matters.
-    decision: Decision = field(init=False)
-
-    def __post_init__(self) -> None:
-        self.note()
 
     def note(self, **facts: Any) -> None:
-        """Record some fields of `Facts`."""
+        """Record some fields of `Facts`. Raises RuntimeError once the outage has been decided."""
+        if "decision" in vars(self):
+            raise RuntimeError(f"an outage was decided before {', '.join(facts)} was known")
         self.facts = replace(self.facts, **facts)
-        self.decision = decide(self.facts)
+
+    @cached_property
+    def decision(self) -> Decision:
+        """Whether the name recovered. It is decided once, so no pass that records facts may ask."""
+        return decide(self.facts)
 
     @property
     def state(self) -> State:
@@ -208,9 +210,14 @@ class Impact:
         return names or sorted({users.example.name for users in self.unserved if not users.served_s})
 
     @property
-    def has_unmet_deadline(self) -> bool:
-        """Whether some name missed the deadline, or may have."""
-        return any(outage.state in (State.FAILS, State.OPEN) for outage in self.outages.values())
+    def has_troubled_name(self) -> bool:
+        """Whether the facts of some name speak against its recovery, without an excuse."""
+        return any(outage.facts.has_trouble and not outage.facts.is_excused for outage in self.outages.values())
+
+    def lists(self, incident: Incident, spare_s: float = HANGS_S) -> bool:
+        """Whether an incident lies within the outages that the fault is known to have caused."""
+        periods = ((self.begin_s + begin, self.begin_s + end) for begin, end in self.downtime)
+        return any(incident.lies_within(*period, spare_s) for period in periods)
 
     @property
     def still_slow(self) -> list[str]:
@@ -396,15 +403,7 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
     worked_s = successes.after(impact.begin_s + IN_FLIGHT_S + blur_s)
     # Trouble that came and went after a recovery in time has another cause.
     found = [part for part in incidents if part.series_s <= deadline_s or not part.has_ended or worked_s > part.first_s]
-    # The first fault is also charged with the requests that were in flight.
-    pending = line.failures_in(0, impact.first) if impact.first == line.usual_until < impact.stop else []
-    failed = line.counts(impact.first, impact.stop).failed + count_of(
-        burst for burst in pending if burst.ended_s >= impact.first
-    )
-    failed += count_of(
-        sign for sign in line.held_up if sign.ending is None and impact.first <= sign.ended_s < impact.stop
-    )
-    outage = Outage(_facts_of(line, impact, found, worked_s), failed, is_exact=not blur_s)
+    outage = Outage(_facts_of(line, impact, found, worked_s), _count_failures(line, impact), is_exact=not blur_s)
     outage.has_resumed = successes.between(impact.injected_s + HANGS_S + blur_s, min(impact.next_s, deadline_s)) > 0
     outage.set_incidents(found, impact.begin_s)
     failures = line.failures_in(impact.first, outage.end_s) if outage.is_exact else []
@@ -415,6 +414,14 @@ def _outage(line: Availability, impact: Impact, incidents: Sequence[Incident]) -
         final = outages_around("", line, [(line.end_s, line.end_s)])
         outage.set_incidents([part for part in final if part.first_s < impact.next_s], impact.begin_s)
     return outage
+
+
+def _count_failures(line: Availability, impact: Impact) -> int:
+    """Count those of a fault's window. The first fault is also charged with the requests that were in flight."""
+    earlier = line.failures_in(0, impact.first) if impact.first == line.usual_until < impact.stop else []
+    in_flight = (burst for burst in earlier if burst.ended_s >= impact.first)
+    held_up = (sign for sign in line.held_up if sign.ending is None and impact.first <= sign.ended_s < impact.stop)
+    return line.counts(impact.first, impact.stop).failed + count_of(in_flight) + count_of(held_up)
 
 
 def _facts_of(line: Availability, impact: Impact, found: Sequence[Incident], worked_s: float) -> Facts:

@@ -1,8 +1,9 @@
-"""What is known about one request name after one fault. Each fact is recorded by one pass, and none is a verdict."""
+"""What is known about one request name after one fault. Each fact is recorded by one of `passes`."""
 
 from dataclasses import dataclass
 from enum import Enum
 
+from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.outages.periods import FAILED, Incident
 from swarmproof.judge.outages.reconnects import ScriptCause
 
@@ -43,7 +44,7 @@ class Facts:
     #: Whether the calm after its last failure is no longer than the gaps between its waves of failures.
     is_between_waves: bool = False
 
-    # From the other names, the schedule and the script (`impact`).
+    # From the other names, the schedule and the script (`passes`, `spike_stages`).
     #: Whether it stands for all names together, after a fault from which none was seen to recover.
     is_all_names: bool = False
     #: Whether its classes paused or ended by plan before it was seen to recover.
@@ -69,6 +70,36 @@ class Facts:
     def has_unusual_late_trouble(self) -> bool:
         """Whether its own timeline proves a missed deadline. All names together may include some that never worked."""
         return self.is_late and self.late_failures is LateFailures.UNUSUAL and not self.is_all_names
+
+    @property
+    def has_proven_miss(self) -> bool:
+        """Whether its requests prove that it did not work after the deadline, whoever is to blame."""
+        return self.has_unusual_late_trouble or self.closing_chance < BY_CHANCE
+
+    @property
+    def is_over(self) -> bool:
+        """Whether its failures and silences were seen to stop."""
+        return self.was_seen_to_end and not self.doubts and not self.is_between_waves
+
+    @property
+    def has_trouble(self) -> bool:
+        """Whether anything speaks against a recovery in time."""
+        has_late_outage = self.is_late and self.late_failures is not LateFailures.ORDINARY
+        is_deadline_hidden = self.has_stall_at_deadline or self.has_planned_silence or self.may_be_idle
+        return not self.is_over or has_late_outage or is_deadline_hidden or self.failed_lingering > 0
+
+    @property
+    def has_worked_in_time(self) -> bool:
+        return self.was_requested and not self.has_trouble
+
+    @property
+    def is_excused(self) -> bool:
+        """Whether it was no longer needed. One that should have gone on, such as a push that ceased, is not excused."""
+        return self.failed_only_when_expected and not self.has_new_doubt
+
+    @property
+    def has_ended(self) -> bool:
+        return self.is_over or self.is_excused
 
     @property
     def has_ceased(self) -> bool:

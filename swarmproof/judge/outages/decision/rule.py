@@ -3,7 +3,6 @@
 from enum import Enum
 from typing import NamedTuple
 
-from swarmproof.judge.outages.baseline import BY_CHANCE
 from swarmproof.judge.outages.decision.facts import Facts, LateFailures
 
 
@@ -48,58 +47,62 @@ class Decision(NamedTuple):
 
 def decide(facts: Facts) -> Decision:  # the first row that applies decides
     """Return whether a name recovered, and why."""
-    is_over = facts.was_seen_to_end and not facts.doubts and not facts.is_between_waves
-    has_late_outage = facts.is_late and facts.late_failures is not LateFailures.ORDINARY
-    is_deadline_hidden = facts.has_stall_at_deadline or facts.has_planned_silence or facts.may_be_idle
-    has_trouble = not is_over or has_late_outage or is_deadline_hidden or facts.failed_lingering > 0
-    # A name that should have gone on, such as a push that ceased with the fault, is not excused.
-    is_excused = facts.failed_only_when_expected and not facts.has_new_doubt
-    has_ended = is_over or is_excused
-    is_proven = facts.has_unusual_late_trouble or facts.closing_chance < BY_CHANCE
-    is_convicted = is_proven and not facts.script_cause
-
-    # Nothing speaks against the name.
-    if not has_trouble and not facts.was_requested:
+    if not facts.has_trouble and not facts.was_requested:
         return Decision(State.UNTRIED, Reason.NOT_REQUESTED, has_ended=True)
-    if not has_trouble:
+    if not facts.has_trouble:
         return Decision(State.WORKS, Reason.RECOVERED, has_ended=True)
-
-    # Its trouble says nothing about a recovery. After a spike, the stages cannot go on until that is decided.
-    if is_excused and not facts.failed_lingering:
-        return Decision(State.UNTRIED, Reason.NO_LONGER_NEEDED, has_ended=True)
-    if facts.has_stray_failures and not (is_convicted and facts.has_late_wait):
-        return Decision(State.UNTRIED, Reason.STRAY_FAILURES, has_ended=True)
-    if facts.was_in_flight and not is_convicted:
-        return Decision(State.UNTRIED, Reason.IN_FLIGHT, has_ended=True)
-
-    # Something other than the server may be the cause. Where that hides only the deadline, later failures still count.
-    if facts.script_cause:
-        return Decision(State.OPEN, Reason.SCRIPT, has_ended)
-    if_hidden = State.FAILS if is_convicted else State.OPEN
-    if facts.has_stall_at_deadline:
-        return Decision(if_hidden, Reason.GENERATOR_STALL, has_ended)
-    if facts.has_planned_silence:
-        return Decision(if_hidden, Reason.PLANNED_SILENCE, has_ended)
-    if facts.may_be_idle:
-        return Decision(if_hidden, Reason.MAY_BE_IDLE, has_ended)
-
-    # The server missed the deadline.
-    if is_convicted and has_ended:
-        return Decision(State.FAILS, Reason.LATE, has_ended)
-    if is_convicted and facts.doubts:
-        return Decision(State.FAILS, Reason.KEEPS_FAILING, has_ended)
+    is_convicted = facts.has_proven_miss and not facts.script_cause
+    if excuse := _excuse(facts, is_convicted=is_convicted):
+        return Decision(State.UNTRIED, excuse, has_ended=True)
+    # Where another cause hides only the deadline, later failures still count.
     if is_convicted:
-        return Decision(State.FAILS, Reason.DOWN, has_ended)
+        return Decision(State.FAILS, _other_cause(facts) or _kind_of_miss(facts), facts.has_ended)
+    return Decision(State.OPEN, _other_cause(facts) or _lack_of_evidence(facts), facts.has_ended)
 
-    # The requests show neither a recovery nor the lack of one.
-    if facts.is_cut_short:
-        return Decision(State.OPEN, Reason.CUT_SHORT, has_ended)
-    if facts.failed_lingering:
-        return Decision(State.OPEN, Reason.LINGERING_FAILURES, has_ended)
-    if facts.has_ceased:
-        return Decision(State.OPEN, Reason.CEASED, has_ended)
+
+def _excuse(facts: Facts, *, is_convicted: bool) -> Reason | None:
+    """Return why its trouble says nothing about a recovery. After a spike, the stages cannot wait for more."""
+    if facts.is_excused and not facts.failed_lingering:
+        return Reason.NO_LONGER_NEEDED
+    if facts.has_stray_failures and not (is_convicted and facts.has_late_wait):
+        return Reason.STRAY_FAILURES
+    if facts.was_in_flight and not is_convicted:
+        return Reason.IN_FLIGHT
+    return None
+
+
+def _other_cause(facts: Facts) -> Reason | None:
+    """Return what other than the server may be the cause."""
+    if facts.script_cause:
+        return Reason.SCRIPT
+    if facts.has_stall_at_deadline:
+        return Reason.GENERATOR_STALL
+    if facts.has_planned_silence:
+        return Reason.PLANNED_SILENCE
+    if facts.may_be_idle:
+        return Reason.MAY_BE_IDLE
+    return None
+
+
+def _kind_of_miss(facts: Facts) -> Reason:
+    """Return how the server missed the deadline."""
+    if facts.has_ended:
+        return Reason.LATE
     if facts.doubts:
-        return Decision(State.OPEN, Reason.DOUBTFUL_END, has_ended)
+        return Reason.KEEPS_FAILING
+    return Reason.DOWN
+
+
+def _lack_of_evidence(facts: Facts) -> Reason:
+    """Return why the requests show neither a recovery nor the lack of one."""
+    if facts.is_cut_short:
+        return Reason.CUT_SHORT
+    if facts.failed_lingering:
+        return Reason.LINGERING_FAILURES
+    if facts.has_ceased:
+        return Reason.CEASED
+    if facts.doubts:
+        return Reason.DOUBTFUL_END
     if facts.late_failures is LateFailures.UNCLEAR:
-        return Decision(State.OPEN, Reason.UNCLEAR_FAILURES, has_ended)
-    return Decision(State.OPEN, Reason.UNPROVEN, has_ended)
+        return Reason.UNCLEAR_FAILURES
+    return Reason.UNPROVEN

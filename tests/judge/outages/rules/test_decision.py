@@ -5,13 +5,17 @@ import re
 
 import pytest
 
+from swarmproof.judge.outages import detection
 from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.decision.facts import Facts, LateFailures
+from swarmproof.judge.outages.decision.passes import add_outages
 from swarmproof.judge.outages.decision.rule import Reason, State, decide
 from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.periods import SILENT
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
+from swarmproof.records.measurements.latency import FAILED, OK
 from tests.ground_truth.simulator.scenario import READ
+from tests.ground_truth.simulator.trace import Trace
 from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import incident, recorded, with_impact
 from tests.support.processes import ROOT
@@ -50,7 +54,7 @@ def rows_of_manual():
 
 def test_the_function_has_the_rows_of_the_manual_in_their_order():
     source = (ROOT / "swarmproof/judge/outages/decision/rule.py").read_text()
-    assert re.findall(r"return Decision\(.*Reason\.(\w+)", source) == [reason.name for reason in Reason]
+    assert re.findall(r"return .*Reason\.(\w+)", source) == [reason.name for reason in Reason]
     for reason, (condition, result) in zip(Reason, rows_of_manual(), strict=True):
         decision = decide(Facts(**EXAMPLES[reason]))
         assert condition.startswith(reason.value)
@@ -81,4 +85,27 @@ def test_nothing_else_sets_a_state():
             is_assignment = isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)
             if is_assignment and node.attr in ("state", "has_ended", "reason", "decision"):
                 assigned.append((path.name, node.attr))
-    assert (assigned, made) == ([("detection.py", "decision")], {"rule.py"})
+    assert (assigned, made) == ([], {"rule.py"})
+
+
+def test_an_outage_is_decided_once_and_then_takes_no_facts():
+    outage = Outage()
+    outage.note(is_late=True)
+    assert outage.state is State.FAILS
+    with pytest.raises(RuntimeError, match="late_failures"):
+        outage.note(late_failures=LateFailures.ORDINARY)
+    assert outage.facts == Facts(is_late=True)
+
+
+def test_no_pass_asks_for_a_decision(monkeypatch):
+    decided = []
+    monkeypatch.setattr(detection, "decide", lambda facts: decided.append(facts) or decide(facts))
+    trace = Trace()
+    for at_s in range(1, 30):
+        trace.send(at_s, outcome=FAILED if 10 <= at_s < 26 else OK)
+    requests, (impact,) = trace.windows()
+    add_outages([impact], requests, [], None)
+    assert decided == []
+    outage = impact.outages[READ]
+    assert (outage.state, outage.decision.reason, outage.has_ended) == (State.FAILS, Reason.LATE, True)
+    assert decided == [outage.facts]
