@@ -159,65 +159,75 @@ class Availability(Timeline):
         self.stalls = latency.evidence.stalls
         usual = self.usual_times(None, self.usual_until)
         #: The time in which a response usually comes, and the least that it takes.
-        self.usual_s = usual.percentile_us(99) / US_PER_S
-        # The first responses may be those that hung, or have the age of messages from before the load.
-        if usual_until is None or self.usual_s > usual_until - self.begin_s + HANGS_S:
-            median_s = self.histogram(None, None).percentile_us(50) / US_PER_S
-            self.usual_s = min(self.usual_s, max(HANGS_S / STALL_FACTOR, median_s))
+        self.usual_s = self._usual_time_s(usual, usual_until)
         self.quickest_s = 0.0 if self.blur_s else min(usual.min_us / US_PER_S, self.usual_s)
         #: A success this soon after the begin of a trouble was already on its way.
         self.in_flight_s = max(GAP_S, self._usual_without_rare_pushes_s())
         stalled_s = max(STALLED_S, STALL_FACTOR * self.usual_s)
-        others = [
-            burst
-            for burst in interruptible(others)
-            if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)
-        ]
-        if cutoff_s < math.inf:
-            others = list(self._cut_off(others, cutoff_s, stalled_s))
         self.successes = Successes(successes)
         #: The requests that a long stall of the generator held up, as they were measured. They prove no outage.
         self.held_up: list[Sign] = []
-        if self.stalls.long():
-            others = list(self._since_stalls(others, stalled_s))
-        if faults_s:
-            slow = sorted(
-                (burst.first_ended_s, _took_s(burst))
-                for burst in interruptible(others)
-                if burst.ending == Ending.SUCCEEDED
-            )
-            if slow:
-                ordered_s = [*sorted(faults_s), math.inf]
-                others = [self._since_fault(burst, ordered_s, slow) for burst in interruptible(others)]
+        others = self._due_to_server(others, stalled_s, cutoff_s, faults_s)
         self.failures = sorted(
             self._failures(burst, stalled_s) for burst in interruptible(others) if burst.ending != Ending.SUCCEEDED
         )
         stalled = [burst for burst in interruptible(others) if _took_s(burst) > stalled_s]
         if flowing := list(self._flowing(stalled)):
             self.successes = Successes(successes + flowing)
-        final_s = self.successes.before(math.inf)
-        replies = (burst for burst in interruptible(others) if burst.ending == Ending.SUCCEEDED)
         #: When the last success was sent, if it was slow enough for that to be recorded.
-        self._last_success_sent_s = max(
-            (burst.last_sent_s for burst in replies if burst.last_ended_s >= final_s), default=math.inf
-        )
-        self.waits = sorted(
-            {wait for burst in interruptible(stalled) for wait in self._waits(burst) if wait.took_s > stalled_s}
-        )
-        if latency.evidence.load.has_service:  # the users' interruptions show which of these pushes were overdue
-            self.waits = [wait for wait in interruptible(self.waits) if not self.may_be_idle(wait)]
+        self._last_success_sent_s = _last_sent_s(others, self.successes.before(math.inf))
+        self.waits = self._overdue_waits(stalled, stalled_s)
         #: No failure or wait began longer before its end.
         self.longest_s = max(map(_took_s, stalled), default=0.0) + HANGS_S
         self._active = list(self.seconds)
         #: The seconds with a success, in order.
         self.good = [at_s for at_s, counts in self.seconds.items() if counts.ok]
+        #: The requests that ended in the usual seconds, from the first success on.
+        self.usual = self._usual_counts(warm_s)
+
+    def _usual_time_s(self, usual: Histogram, usual_until: int | None) -> float:
+        p99_s = usual.percentile_us(99) / US_PER_S
+        # The first responses may be those that hung, or have the age of messages from before the load.
+        if usual_until is None or p99_s > usual_until - self.begin_s + HANGS_S:
+            median_s = self.histogram(None, None).percentile_us(50) / US_PER_S
+            return min(p99_s, max(HANGS_S / STALL_FACTOR, median_s))
+        return p99_s
+
+    def _due_to_server(
+        self, bursts: list[Burst], stalled_s: float, cutoff_s: float, faults_s: Sequence[float]
+    ) -> list[Burst]:
+        """Correct the failed and slow bursts for the end of the load, the generator's stalls and the faults' times."""
+        bursts = [
+            burst
+            for burst in interruptible(bursts)
+            if burst.ending != Ending.ABANDONED or self._was_overdue(burst, stalled_s)
+        ]
+        if cutoff_s < math.inf:
+            bursts = list(self._cut_off(bursts, cutoff_s, stalled_s))
+        if self.stalls.long():
+            bursts = list(self._since_stalls(bursts, stalled_s))
+        if faults_s:
+            replies = (burst for burst in interruptible(bursts) if burst.ending == Ending.SUCCEEDED)
+            if slow := sorted((burst.first_ended_s, _took_s(burst)) for burst in replies):
+                ordered_s = [*sorted(faults_s), math.inf]
+                bursts = [self._since_fault(burst, ordered_s, slow) for burst in interruptible(bursts)]
+        return bursts
+
+    def _overdue_waits(self, stalled: Sequence[Burst], stalled_s: float) -> list[Sign]:
+        waits = sorted(
+            {wait for burst in interruptible(stalled) for wait in self._waits(burst) if wait.took_s > stalled_s}
+        )
+        if self.latency.evidence.load.has_service:  # the users' interruptions show which of these pushes were overdue
+            return [wait for wait in interruptible(waits) if not self.may_be_idle(wait)]
+        return waits
+
+    def _usual_counts(self, warm_s: float) -> Counts:
         first = self.good[0] if self.good else self.usual_until
         # A cold server's failures are not usual, unless the baseline has nothing but the warm-up.
         if self.failures_in(first, warm_s) and self.counts(math.ceil(warm_s), self.usual_until).ok:
             first = math.ceil(warm_s)
         early = (burst for burst in self.failures_in(first, self.usual_until) if burst.ended_s < self.usual_until)
-        #: The requests that ended in the usual seconds, from the first success on.
-        self.usual = Counts(self.counts(first, self.usual_until).ok, count_of(early))
+        return Counts(self.counts(first, self.usual_until).ok, count_of(early))
 
     def _usual_without_rare_pushes_s(self) -> float:
         """The interval before a rare push is no time in flight, and must not hide the successes of other names."""
@@ -481,6 +491,12 @@ class Availability(Timeline):
             worked_s = self.successes.before(at_s + 1)
             if worked_s < at_s and not self.failures_in(worked_s, at_s + 1):
                 yield at_s, at_s, 1
+
+
+def _last_sent_s(bursts: list[Burst], since_s: float) -> float:
+    """Return when the last request was sent that succeeded from this time on; infinity without one."""
+    replies = (burst for burst in interruptible(bursts) if burst.ending == Ending.SUCCEEDED)
+    return max((burst.last_sent_s for burst in replies if burst.last_ended_s >= since_s), default=math.inf)
 
 
 def _took_s(burst: Burst) -> float:

@@ -117,24 +117,31 @@ def measure_outages(
     direct = [for_clients(impact, clients) for impact in impacts]
     costs, rows = CostRows(facts, history, latency), []
     for place, (impact, caused) in enumerate(zip(impacts, attributed_from(impacts, direct), strict=True)):
-        fault, is_unused, of_clients = impact.fault, clients.misses(impact.fault), direct[place]
+        fault, of_clients = impact.fault, direct[place]
         if "first_ack_s" in fault.figures and "recovery_s" not in fault.figures:  # older runs have no `probe_ack_s`
             fault.figures.setdefault("probe_ack_s", fault.figures["first_ack_s"])
-        figures = {
-            "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
-            "first_ack_s": None if is_unused else _first_ack_s(of_clients, history),
-            "recovery_s": caused.recovery_s,
-        }
-        if figures["outage_s"] is not None or impact.unrecovered:
-            figures["outage_at_least_s"] = impact.outage_at_least_s
-        if figures["recovery_s"] is not None or caused.unrecovered or caused.still_slow:
-            figures["recovery_at_least_s"] = caused.recovery_at_least_s
-        fault.figures = {name: value for name, value in fault.figures.items() if name not in figures}
-        fault.figures |= {name: value for name, value in figures.items() if value is not None}
-        fault.not_recovered = list(dict.fromkeys([*caused.unrecovered, *caused.still_slow]))
+        is_unused = clients.misses(fault)
+        _record_times(impact, caused, None if is_unused else _first_ack_s(of_clients, history), is_unused=is_unused)
         later = [other.fault for other in impacts[place + 1 :]]
         rows.append(costs.of(fault, later, of_clients) | {PERIODS: periods_cell(impact.downtime)})
     return MeasuredFaults(faults, rows)
+
+
+def _record_times(impact: Impact, caused: Impact, first_ack_s: float | None, *, is_unused: bool) -> None:
+    """Replace the users' times in the record of a fault. `caused` is the part of its impact that it is blamed for."""
+    fault = impact.fault
+    times_s = {
+        "outage_s": (impact.outage_s or None) if is_unused else impact.outage_s,
+        "first_ack_s": first_ack_s,
+        "recovery_s": caused.recovery_s,
+    }
+    if times_s["outage_s"] is not None or impact.unrecovered:
+        times_s["outage_at_least_s"] = impact.outage_at_least_s
+    if times_s["recovery_s"] is not None or caused.unrecovered or caused.still_slow:
+        times_s["recovery_at_least_s"] = caused.recovery_at_least_s
+    fault.figures = {name: value for name, value in fault.figures.items() if name not in times_s}
+    fault.figures |= {name: value for name, value in times_s.items() if value is not None}
+    fault.not_recovered = list(dict.fromkeys([*caused.unrecovered, *caused.still_slow]))
 
 
 def _first_ack_s(impact: Impact, history: UserHistory) -> float | None:
@@ -165,6 +172,15 @@ def _facts_of(run: RunDirectory) -> dict[str, Any]:
         return {}
 
 
+class _Window(NamedTuple):
+    """The time whose requests are charged to a fault."""
+
+    begin_ns: int
+    end_ns: int
+    #: When the next fault hit some of the same clients.
+    next_ns: int | None
+
+
 class CostRows:
     """Makes the rows of outages.csv from a run's run.json, history and latencies. Ask for the faults in order."""
 
@@ -187,25 +203,10 @@ class CostRows:
         recovery_s = direct.recovery_s if direct else fault.figures.get("recovery_s")
         has_recovered = not (direct.unrecovered or direct.still_slow if direct else fault.not_recovered)
         names, in_history = self._clients.affected_by(fault)
-        line = self._timeline(names)
-        begin_ns, last_ns = fault.requested_ns, int(self._latency.span().end_s * NS_PER_S)
-        end_ns = self._window_end_ns(fault, recovery_s or 0) if has_recovered else max(last_ns, begin_ns)
-        rivals = (one for one in later if not names or set(names) & set(self._clients.affected_by(one).operations))
-        next_ns = next((one.requested_ns for one in rivals), None)
-        end_ns = end_ns if next_ns is None else min(end_ns, next_ns)
-        if history := self._history if in_history else None:
-            found = figures.exact_figures(history, begin_ns, end_ns, self._load_end_ns or sys.maxsize, self._charged)
-            if found and self._is_open_load:  # a history lacks the wait between being due and being sent
-                found["delayed"] = max(found["delayed"], figures.delayed_at_least(line, begin_ns, end_ns, next_ns))
-        else:
-            found = figures.figures(line, begin_ns, end_ns, next_ns)
-        back_s = found.get("back_to_baseline_s")
-        over_ns = begin_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
-        previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
-        # A fault that was not healed is measured until the clients were back to normal.
-        period = next(iter(periods_of([fault], 0)), None) if fault.healed_ns is not None else None
-        phases = figures.percentiles(line, begin_ns, max(over_ns, begin_ns), previous_ns, next_ns, period=period)
-        self._over_ns |= dict.fromkeys(names, over_ns)
+        history = self._history if in_history else None
+        window = self._window(fault, later, (recovery_s or 0) if has_recovered else None)
+        found = self._figures(self._timeline(names), history, window)
+        phases = self._phases(fault, window, found.get("back_to_baseline_s"))
         if not has_recovered or (recovery_s == 0 and not _was_slower(phases)):
             found.pop("back_to_baseline_s", None)  # it never came back, or never left
         return {
@@ -215,13 +216,42 @@ class CostRows:
             "elapsed_s": fault.elapsed_s,
             "took_effect": fault.took_effect,
             **{name: fault.figures.get(name) for name in _FROM_THE_RECORD},
-            "healed_after_s": since_s(begin_ns, fault.healed_ns),
+            "healed_after_s": since_s(fault.requested_ns, fault.healed_ns),
             "source": (HISTORY if history else SECONDS) if found else "",
             **found,
             **phases,
             "recovery_s": fault.figures.get("recovery_s") if found else fault.figures.get("recovery_s") or None,
             "not_recovered": len(fault.not_recovered) if found or fault.not_recovered else None,
         }
+
+    def _window(self, fault: FaultRecord, later: Sequence[FaultRecord], recovery_s: float | None) -> _Window:
+        """Without a `recovery_s`, the clients never recovered."""
+        begin_ns, last_ns = fault.requested_ns, int(self._latency.span().end_s * NS_PER_S)
+        end_ns = max(last_ns, begin_ns) if recovery_s is None else self._window_end_ns(fault, recovery_s)
+        names = set(self._clients.affected_by(fault).operations)
+        rivals = (one for one in later if not names or names & set(self._clients.affected_by(one).operations))
+        next_ns = next((one.requested_ns for one in rivals), None)
+        return _Window(begin_ns, end_ns if next_ns is None else min(end_ns, next_ns), next_ns)
+
+    def _figures(self, line: Timeline, history: UserHistory | None, window: _Window) -> dict[str, Any]:
+        if not history:
+            return figures.figures(line, *window)
+        last_ns = self._load_end_ns or sys.maxsize
+        found = figures.exact_figures(history, window.begin_ns, window.end_ns, last_ns, self._charged)
+        if found and self._is_open_load:  # a history lacks the wait between being due and being sent
+            found["delayed"] = max(found["delayed"], figures.delayed_at_least(line, *window))
+        return found
+
+    def _phases(self, fault: FaultRecord, window: _Window, back_s: float | None) -> dict[str, int | None]:
+        """Return the percentiles around a fault, and keep its end for the next. All was normal after `back_s`."""
+        names, (begin_ns, end_ns, next_ns) = self._clients.affected_by(fault).operations, window
+        over_ns = begin_ns + round(back_s * NS_PER_S) - 1 if back_s is not None else end_ns
+        previous_ns = max((self._over_ns[name] for name in names if name in self._over_ns), default=None)
+        self._over_ns |= dict.fromkeys(names, over_ns)
+        # A fault that was not healed is measured until the clients were back to normal.
+        period = next(iter(periods_of([fault], 0)), None) if fault.healed_ns is not None else None
+        line = self._timeline(names)
+        return figures.percentiles(line, begin_ns, max(over_ns, begin_ns), previous_ns, next_ns, period=period)
 
     def _window_end_ns(self, fault: FaultRecord, recovery_s: float) -> int:
         """Return the time of the first acknowledged write, else of the heal or the load's end; not before recovery."""

@@ -5,8 +5,9 @@ for asking every second, and for the requests that end while the users stop.
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
+from functools import cached_property
 from itertools import starmap
 from operator import attrgetter
 from typing import Final, NamedTuple
@@ -88,49 +89,91 @@ def _awaited_by_part(requests: Requests, faults: Sequence[FaultRecord]) -> Await
         return None
     if now_s < deadline_s + MIN_CLOSING_S:
         return Awaited(Wait.REQUESTS, (), deadline_s + MAX_CLOSING_S)
+    return _Watch(Outages(requests, faults), deadline_s).awaited()
 
-    def wait(what: Wait, names: Sequence[str], for_s: float) -> Awaited:
-        return Awaited(what, tuple(sorted(set(names))), deadline_s + for_s, now_s >= deadline_s + for_s)
 
-    found = Outages(requests, faults)
-    last, closing = found.impacts[-1], found.closing
-    slowdowns = [slow for impact in found.impacts for slow in impact.slowdowns.values() if not slow.is_in_time]
-    slowdowns = [slow for slow in slowdowns if not is_tolerated(slow.name, requests)]
-    unsettled = [slow for slow in slowdowns if _is_unsettled(slow, last, requests)]
-    watch_s = MAX_CLOSING_S if any(slow.is_falling for slow in unsettled) else LATE_WATCH_S
-    normal = wait(Wait.NORMAL_TIMES, [slow.name for slow in unsettled], watch_s)
-    if unsettled and not normal.is_capped:
-        return normal
-    if (missed := list(_missed(found))) or any(slow.misses_deadline for slow in slowdowns):
-        late = wait(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
-        return late if late.names and not late.is_capped else None
-    # Under a fault that stays, no amount of failures convicts.
-    cap_s = MAX_CLOSING_S if last.healed_s < now_s and not _stands_still(closing.whole) else LATE_WATCH_S
-    doubts = {name: outage for name, outage in last.outages.items() if outage.state in (State.OPEN, State.FAILS)}
-    unended = [incident.name for incident in found.unplanned if not incident.has_ended and incident.was_tried]
-    names = [*(name for name, outage in doubts.items() if not outage.facts.has_planned_silence), *unended]
-    if names := [name for name in names if not (requests.expects_no_recovery(name) or requests.is_done(name))]:
+class _Watch:
+    """The waits after the last deadline. A capped wait is returned only if the result would be in doubt."""
+
+    def __init__(self, found: Outages, deadline_s: float) -> None:
+        self._found, self._requests, self._deadline_s = found, found.requests, deadline_s
+        self._last, self._closing = found.impacts[-1], found.closing
+        late = (slow for impact in found.impacts for slow in impact.slowdowns.values() if not slow.is_in_time)
+        self._slowdowns = [slow for slow in late if not is_tolerated(slow.name, self._requests)]
+
+    def awaited(self) -> Awaited | None:
+        """Return the first wait that applies."""
+        if normal_times := self._normal_times():
+            return normal_times
+        if (missed := list(_missed(self._found))) or any(slow.misses_deadline for slow in self._slowdowns):
+            # The run is invalid, so only the time of a late recovery is left to learn.
+            return self._while_useful(Wait.RECOVERY, [name for name, is_back in missed if not is_back], LATE_WATCH_S)
+        return (
+            self._doubtful_names()
+            or self._unserved_users()
+            or self._relapses()
+            or self._more_requests()
+            or self._pushes()
+            or self._rare_names()
+        )
+
+    def _wait(self, what: Wait, names: Iterable[str], for_s: float) -> Awaited:
+        until_s = self._deadline_s + for_s
+        return Awaited(what, tuple(sorted(set(names))), until_s, self._requests.end_s >= until_s)
+
+    def _while_useful(self, what: Wait, names: Iterable[str], for_s: float) -> Awaited | None:
+        """Return a wait that the result can do without; None if it has no names or is capped."""
+        wait = self._wait(what, names, for_s)
+        return wait if wait.names and not wait.is_capped else None
+
+    def _must_recover(self, names: Iterable[str]) -> list[str]:
+        return [name for name in names if not self._requests.expects_no_recovery(name)]
+
+    @cached_property
+    def _cap_s(self) -> float:
+        """Under a fault that stays, no amount of failures convicts."""
+        is_healed = self._last.healed_s < self._requests.end_s
+        return MAX_CLOSING_S if is_healed and not _stands_still(self._closing.whole) else LATE_WATCH_S
+
+    def _normal_times(self) -> Awaited | None:
+        unsettled = [slow for slow in self._slowdowns if _is_unsettled(slow, self._last, self._requests)]
+        watch_s = MAX_CLOSING_S if any(slow.is_falling for slow in unsettled) else LATE_WATCH_S
+        return self._while_useful(Wait.NORMAL_TIMES, [slow.name for slow in unsettled], watch_s)
+
+    def _doubtful_names(self) -> Awaited | None:
+        requests, last = self._requests, self._last
+        doubts = {name: outage for name, outage in last.outages.items() if outage.state in (State.OPEN, State.FAILS)}
+        names = [name for name, outage in doubts.items() if not outage.facts.has_planned_silence]
+        names += [incident.name for incident in self._found.unplanned if not incident.has_ended and incident.was_tried]
+        if not (names := [name for name in self._must_recover(names) if not requests.is_done(name)]):
+            return None
         # A request that hangs is recorded only when the load ends, so until then it looks like a silence.
         is_stuck = any(outage.facts.has_ceased or outage.script_cause for outage in doubts.values())
         is_stuck |= all(redirected_senders(last, name, requests) for name in names)
-        return wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else cap_s)
-    trying = (users for impact in found.impacts for users in impact.unserved if not users.have_given_up)
-    names = [requests.subject_of(users.example.name) for users in trying if not users.served_s]
-    unserved = wait(Wait.RECOVERY, [name for name in names if not requests.expects_no_recovery(name)], LATE_WATCH_S)
-    if unserved.names and not unserved.is_capped:
-        return unserved
-    if closing.relapses:
-        return wait(Wait.RELAPSE, list(closing.relapses), cap_s)
-    if closing.whole.good and not _has_enough(closing.whole, deadline_s, WANTED):
-        return wait(Wait.REQUESTS, (), cap_s)
-    rows = (users.example for impact in found.impacts for users in impact.waiting)
-    names = [requests.subject_of(row.name) for row in rows if row.end_s >= now_s - RELAPSE_S]
-    pushes = wait(Wait.PUSH, [name for name in names if not requests.expects_no_recovery(name)], MAX_CLOSING_S)
-    if pushes.names and not pushes.is_capped:
-        return pushes
-    lacking = [name for name in _lacking(closing, deadline_s, last.bound_s) if not requests.counts_only_failures(name)]
-    rare = wait(Wait.REQUESTS, [name for name in lacking if not requests.is_done(name)], min(RARE_WATCH_S, cap_s))
-    return rare if rare.names and not rare.is_capped else None
+        return self._wait(Wait.RECOVERY, names, LATE_WATCH_S if is_stuck else self._cap_s)
+
+    def _unserved_users(self) -> Awaited | None:
+        trying = (users for impact in self._found.impacts for users in impact.unserved if not users.have_given_up)
+        names = (self._requests.subject_of(users.example.name) for users in trying if not users.served_s)
+        return self._while_useful(Wait.RECOVERY, self._must_recover(names), LATE_WATCH_S)
+
+    def _relapses(self) -> Awaited | None:
+        return self._wait(Wait.RELAPSE, self._closing.relapses, self._cap_s) if self._closing.relapses else None
+
+    def _more_requests(self) -> Awaited | None:
+        whole = self._closing.whole
+        has_too_few = whole.good and not _has_enough(whole, self._deadline_s, WANTED)
+        return self._wait(Wait.REQUESTS, (), self._cap_s) if has_too_few else None
+
+    def _pushes(self) -> Awaited | None:
+        rows = (users.example for impact in self._found.impacts for users in impact.waiting)
+        names = (self._requests.subject_of(row.name) for row in rows if row.end_s >= self._requests.end_s - RELAPSE_S)
+        return self._while_useful(Wait.PUSH, self._must_recover(names), MAX_CLOSING_S)
+
+    def _rare_names(self) -> Awaited | None:
+        requests, lacking = self._requests, _lacking(self._closing, self._deadline_s, self._last.bound_s)
+        names = (name for name in lacking if not (requests.counts_only_failures(name) or requests.is_done(name)))
+        return self._while_useful(Wait.REQUESTS, names, min(RARE_WATCH_S, self._cap_s))
 
 
 def _is_unsettled(slow: Slowdown, last: Impact, requests: Requests) -> bool:

@@ -8,7 +8,7 @@ that too few requests prove is a suspicion: it is not reported, but the `recover
 
 import heapq
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -23,6 +23,7 @@ from swarmproof.judge.outages.periods import (
     LATE_S,
     MIN_FAILURES,
     Incident,
+    Period,
     narrowed,
     outages_around,
 )
@@ -53,56 +54,90 @@ _ENOUGH_NAMES: Final = 3
 
 def find_incidents(requests: Requests, faults_s: Sequence[float] = ()) -> list[Incident]:
     """Return the incidents of all request names, in order of time. Faults began at `faults_s`."""
-    latency, subjects, pools = requests.latency, requests.subjects, requests.pools()
-    demand = Demand(requests)
-    found: list[Incident] = []
-    pooled: list[Incident] = []
-    gaps: list[tuple[str, Gap, Incident | None]] = []
-    whole = requests.timeline(pools[ALL_NAMES], faults_s=faults_s) if ALL_NAMES in pools else None
-    for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
-        line = whole if whole and name == ALL_NAMES else requests.timeline(members, faults_s=faults_s)
-        if not line.good:
-            found += _never_worked(name, line, demand) if name in subjects else ()
-        else:
-            starts_s = [end_s for _, end_s in requests.planned.silences(members)]
-            cuts_s = [*faults_s, *starts_s, *(outage.first_s for outage in pooled)]
-            outages = _outages(name, line, whole or line, requests, demand, cuts_s=cuts_s)
-            outages = (_not_before(outage, starts_s) for outage in outages)
-            (pooled if name in pools else found).extend(outages)
-            if name in subjects and not latency.evidence.is_connection_attempt(name):
-                gaps += [(name, gap, _hang_during(name, line, gap)) for gap in demand.gaps(line, members)]
-        # Of many rare names, some end with a failure.
-        if name in pools or len(subjects) <= FAMILY or sum(line.outcomes()) >= BUSY:
-            found += _given_up(name, line, demand)
-    suspicions = [incident for incident in found if incident.is_suspicion]
-    proven = [_not_before(incident, faults_s) for incident in found if not incident.is_suspicion]
-    found = narrowed(proven, filter(is_witness, pooled))
-    streams = latency.evidence.streams
-    for stall in (
-        stall
-        for name in interruptible(list(filter(requests.has_name, streams.by_name)))
-        for stall in find_stalls(streams, name, generator=latency.evidence.stalls)
-    ):
-        if not demand.may_have_stalled(int(stall.begin_s), int(stall.end_s)):
-            (suspicions if stall.is_suspicion else found).append(stall)
-    explained = {member for outage in found for member in subjects.get(outage.name, ())}
-    for outage in heapq.nlargest(_MAX_TOGETHER, pooled, key=lambda outage: (outage.name, outage.length_s)):
-        if not merge_into(found, outage):
-            for confirmed in confirmed_together(latency, outage, set(pools[outage.name]) - explained):
-                (suspicions if confirmed.is_suspicion else found).append(confirmed)
-    silences = []
-    # Users that fail or wait at one step do not send the next, so the hangs come first.
-    for name, gap, hang in interruptible(sorted(gaps, key=lambda entry: entry[2] is None)):
-        is_explained = any(accounts_for(outage, gap) for outage in found)
-        if is_explained or not (silence := demand.silence(name, subjects[name], gap, faults_s)):
-            continue
-        if hang:
-            found.append(hang)
-        else:
-            silences.append(silence)
-    found += [suspicion for suspicion in suspicions if not merge_into(found, suspicion)] + silences
-    found = [_beside_shortage(incident, latency) for incident in found]
+    search = _Search(requests, faults_s)
+    search.examine_timelines()
+    search.examine_streams()
+    search.confirm_pooled()
+    silences = search.examine_gaps()
+    found = search.proven
+    found += [suspicion for suspicion in search.suspicions if not merge_into(found, suspicion)] + silences
+    found = [_beside_shortage(incident, requests.latency) for incident in found]
     return sorted(found, key=lambda incident: (incident.begin_s, incident.name))
+
+
+class _Search:
+    """The steps of `find_incidents`. Each leaves out what the earlier ones explain."""
+
+    def __init__(self, requests: Requests, faults_s: Sequence[float]) -> None:
+        self._requests, self._faults_s = requests, faults_s
+        self._pools, self._demand = requests.pools(), Demand(requests)
+        self.proven: list[Incident] = []
+        self.suspicions: list[Incident] = []
+        #: The outages of several names together.
+        self._pooled: list[Incident] = []
+        #: The gaps in the requests of each name, with the hang that fills them.
+        self._gaps: list[tuple[str, Gap, Incident | None]] = []
+
+    def _add(self, incidents: Iterable[Incident]) -> None:
+        for incident in incidents:
+            (self.suspicions if incident.is_suspicion else self.proven).append(incident)
+
+    def examine_timelines(self) -> None:
+        requests, pools, subjects = self._requests, self._pools, self._requests.subjects
+        whole = requests.timeline(pools[ALL_NAMES], faults_s=self._faults_s) if ALL_NAMES in pools else None
+        for name, members in tracked("looking for outages", [*pools.items(), *subjects.items()]):
+            line = whole if whole and name == ALL_NAMES else requests.timeline(members, faults_s=self._faults_s)
+            if line.good:
+                self._examine_working(name, members, line, whole or line)
+            elif name in subjects:
+                self._add(_never_worked(name, line, self._demand))
+            # Of many rare names, some end with a failure.
+            if name in pools or len(subjects) <= FAMILY or sum(line.outcomes()) >= BUSY:
+                self._add(_given_up(name, line, self._demand))
+        proven = [_not_before(incident, self._faults_s) for incident in self.proven]
+        self.proven = narrowed(proven, filter(is_witness, self._pooled))
+
+    def _examine_working(self, name: str, members: list[str], line: Availability, whole: Availability) -> None:
+        requests = self._requests
+        starts_s = [end_s for _, end_s in requests.planned.silences(members)]
+        cuts_s = [*self._faults_s, *starts_s, *(outage.first_s for outage in self._pooled)]
+        found = _outages(name, line, whole, requests, self._demand, cuts_s=cuts_s)
+        outages = [_not_before(outage, starts_s) for outage in found]
+        if name in self._pools:
+            self._pooled += outages
+        else:
+            self._add(outages)
+        if name in requests.subjects and not requests.latency.evidence.is_connection_attempt(name):
+            self._gaps += [(name, gap, _hang_during(name, line, gap)) for gap in self._demand.gaps(line, members)]
+
+    def examine_streams(self) -> None:
+        evidence, demand = self._requests.latency.evidence, self._demand
+        for name in interruptible(list(filter(self._requests.has_name, evidence.streams.by_name))):
+            stalls = find_stalls(evidence.streams, name, generator=evidence.stalls)
+            self._add(stall for stall in stalls if not demand.may_have_stalled(int(stall.begin_s), int(stall.end_s)))
+
+    def confirm_pooled(self) -> None:
+        """Add the outages that only several names together show."""
+        requests = self._requests
+        explained = {member for outage in self.proven for member in requests.subjects.get(outage.name, ())}
+        for outage in heapq.nlargest(_MAX_TOGETHER, self._pooled, key=lambda outage: (outage.name, outage.length_s)):
+            if not merge_into(self.proven, outage):
+                self._add(confirmed_together(requests.latency, outage, set(self._pools[outage.name]) - explained))
+
+    def examine_gaps(self) -> list[Incident]:
+        """Add the hangs that fill unusual gaps, and return the other such gaps as silences."""
+        silences = []
+        # Users that fail or wait at one step do not send the next, so the hangs come first.
+        for name, gap, hang in interruptible(sorted(self._gaps, key=lambda entry: entry[2] is None)):
+            if any(accounts_for(outage, gap) for outage in self.proven):
+                continue
+            if not (silence := self._demand.silence(name, self._requests.subjects[name], gap, self._faults_s)):
+                continue
+            if hang:
+                self.proven.append(hang)
+            else:
+                silences.append(silence)
+        return silences
 
 
 def _hang_during(name: str, line: Availability, gap: Gap) -> Incident | None:
@@ -142,13 +177,10 @@ def _outages(
     name: str, line: Availability, whole: Availability, requests: Requests, demand: Demand, *, cuts_s: Sequence[float]
 ) -> Iterator[Incident]:
     """Yield the unexpected outages of one timeline."""
-    latency, worked, bound_s = line.latency, line.good[0], requests.bound_s
+    latency, worked = line.latency, line.good[0]
     troubles = failing_unexpectedly(line, is_whole_load=name == ALL_NAMES or latency.operations() == [name])
     if name not in latency.evidence.intervals:  # those are no response times
-        for hang, is_proven in hanging_unexpectedly(line, bound_s):
-            if not demand.may_have_stalled(*hang):
-                stalled_s = line.stalls.delay_s(*hang) if line.stalls.long(*hang) else 0.0
-                troubles[hang] = is_proven and hang[1] - hang[0] - stalled_s >= HANGS_S
+        troubles.update(_hangs_of_server(line, requests.bound_s, demand))
         for held in held_together(line):
             if not demand.may_have_stalled(*held):
                 yield Incident(name, HUNG, *held, *held, True, held[0], is_partial=True, is_suspicion=True)
@@ -156,25 +188,44 @@ def _outages(
     for outage in outages_around(name, line, troubles, cuts_s, whole):
         is_proven = any(first_s <= outage.end_s and outage.begin_s <= last_s for first_s, last_s in proven)
         first = int(outage.series_s)
-        if first < worked:  # a cache may be cold, or the script may wait for something to be created
-            is_proven &= worked - first >= RELAPSE_S and not latency.outcomes(None, first + 1, worked - 1)[OK]
-            # The first requests may only have been slow when a fault broke them off.
-            inside = (int(at_s) for at_s in cuts_s if outage.first_s + RELAPSE_S < at_s < outage.last_s)
-            is_proven &= all(any(line.outcomes(None, second)) for second in inside)
+        if first < worked:
+            is_proven &= _was_down_at_start(outage, line, cuts_s)
         if not outage.has_ended and outage.series_s > line.end_s - _END_S:
             is_after_load = outage.last_s >= line.end_s + LATE_S and line.end_s >= latency.span().end_s
             if not is_after_load or name in (RARE_NAMES, ALL_NAMES):
                 continue
-            # No tasks start after the load, so it says little if only one of several users was waiting.
-            late, took_us = latency.histogram(None, start_s=int(line.end_s + LATE_S)), outage.length_s * US_PER_S
-            waiting = late.above(took_us / 2).total - late.above(took_us + US_PER_S).total
-            is_proven &= waiting >= min(requests.load.all_users or 2, 2)
+            is_proven &= _have_several_waited(outage, line, requests)
         waited_s = outage.last_s - outage.series_s
         if not outage.has_ended and outage.symptom == HUNG and waited_s < RELAPSE_S:
             # The end of the load may have cut off requests that were only as slow as earlier ones.
             is_proven &= waited_s >= STALL_FACTOR * line.histogram(worked, first).max_us / US_PER_S
         found = replace(outage, is_suspicion=not is_proven, is_cold_start=first <= worked)
         yield replace(found, has_ended=True, end_s=outage.last_s) if _is_isolated_timeout(outage, line) else found
+
+
+def _hangs_of_server(line: Availability, bound_s: float, demand: Demand) -> Iterator[tuple[Period, bool]]:
+    """Yield the unexpected hangs, and whether each is proven even without the stalls of the generator."""
+    for hang, is_proven in hanging_unexpectedly(line, bound_s):
+        if not demand.may_have_stalled(*hang):
+            stalled_s = line.stalls.delay_s(*hang) if line.stalls.long(*hang) else 0.0
+            yield hang, is_proven and hang[1] - hang[0] - stalled_s >= HANGS_S
+
+
+def _was_down_at_start(outage: Incident, line: Availability, cuts_s: Sequence[float]) -> bool:
+    """Whether trouble before the first success is more than a cold cache, or a wait for something to be created."""
+    first, worked = int(outage.series_s), line.good[0]
+    if worked - first < RELAPSE_S or line.latency.outcomes(None, first + 1, worked - 1)[OK]:
+        return False
+    # The first requests may only have been slow when a fault broke them off.
+    inside = (int(at_s) for at_s in cuts_s if outage.first_s + RELAPSE_S < at_s < outage.last_s)
+    return all(any(line.outcomes(None, second)) for second in inside)
+
+
+def _have_several_waited(outage: Incident, line: Availability, requests: Requests) -> bool:
+    """No tasks start after the load, so a wait then says little if only one of several users had it."""
+    late, took_us = line.latency.histogram(None, start_s=int(line.end_s + LATE_S)), outage.length_s * US_PER_S
+    waiting = late.above(took_us / 2).total - late.above(took_us + US_PER_S).total
+    return waiting >= min(requests.load.all_users or 2, 2)
 
 
 def confirmed_together(latency: LatencyStore, outage: Incident, names: set[str]) -> Iterator[Incident]:

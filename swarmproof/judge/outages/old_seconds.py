@@ -1,12 +1,12 @@
 """Bursts of requests for the runs of releases up to 0.2.0, which recorded only histograms by the second."""
 
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 
 from swarmproof.core.units import NS_PER_US, US_PER_S
-from swarmproof.judge.outages.history import UserHistory
+from swarmproof.judge.outages.history import Ints, UserHistory
 from swarmproof.records.measurements.bursts import WAIT_NS, Burst, Bursts, Ending, from_bytes, to_bytes
 from swarmproof.records.measurements.histogram import lowest_equivalent_us
 from swarmproof.records.measurements.latency import OK, RESPONSE, SERVICE, LatencyStore
@@ -47,11 +47,26 @@ def bursts_of(latency: LatencyStore, name: str, history: UserHistory | None) -> 
                 took_us = np.repeat(lowest_equivalent_us(times.indices), times.counts)[::-1][slower : slower + count]
                 took_ns[: len(took_us)] = took_us * NS_PER_US
             slower += count
-            ended_ns = np.resize([round(moment_s * US_PER_S) * NS_PER_US for moment_s in ended_s], count)
-            if history is not None and ending in (Ending.SUCCEEDED, Ending.FAILED):
-                exact = history.ended_in(name, at_s, is_ok=ending is Ending.SUCCEEDED)
-                took_ns, ended_ns = exact if len(exact[0]) else (took_ns, ended_ns)
-            bursts = Bursts()
-            bursts.add_many(ending, took_ns, ended_ns)
-            for burst in from_bytes(to_bytes(bursts.pack(at_s), at_s)):  # a history mixes several names
-                yield burst._replace(requests=burst.requests * count / len(ended_ns))
+            yield from _Group(name, at_s, ending, took_ns, ended_s).bursts(history)
+
+
+class _Group(NamedTuple):
+    """The requests of one name that ended alike in one second."""
+
+    name: str
+    at_s: int
+    ending: Ending
+    took_ns: Ints
+    #: The moments over which they are spread.
+    ended_s: list[float]
+
+    def bursts(self, history: UserHistory | None) -> Iterator[Burst]:
+        took_ns, count = self.took_ns, len(self.took_ns)
+        ended_ns = np.resize([round(moment_s * US_PER_S) * NS_PER_US for moment_s in self.ended_s], count)
+        if history is not None and self.ending in (Ending.SUCCEEDED, Ending.FAILED):
+            exact = history.ended_in(self.name, self.at_s, is_ok=self.ending is Ending.SUCCEEDED)
+            took_ns, ended_ns = exact if len(exact[0]) else (took_ns, ended_ns)
+        bursts = Bursts()
+        bursts.add_many(self.ending, took_ns, ended_ns)
+        for burst in from_bytes(to_bytes(bursts.pack(self.at_s), self.at_s)):  # a history mixes several names
+            yield burst._replace(requests=burst.requests * count / len(ended_ns))

@@ -42,6 +42,28 @@ class ScriptCause(NamedTuple):
     since_s: float
 
 
+class _Dials:
+    """The attempts to connect for the requests of one row, or of all, before second `stop`."""
+
+    def __init__(self, latency: LatencyStore, row: str | None, stop: int) -> None:
+        self._latency, self._stop = latency, stop
+        prefix = f"{row.partition(' ')[0]} " if row else ""
+        self.rows = [dial for dial in latency.rows_in(Role.CONNECT) if dial.startswith(prefix)]
+
+    def seconds_with(self, outcome: int, since_s: float) -> list[int]:
+        counted = (one for dial in self.rows for one in self._latency.counts_by_second(dial, int(since_s), self._stop))
+        return [at_s for at_s, _, outcomes in counted if outcomes[outcome]]
+
+    def have_ceased(self, since_s: float) -> bool:
+        """Whether no user is known to have connected from then on."""
+        if self.rows:
+            return not self.seconds_with(OK, since_s)
+        # Only Python's sockets are seen, and a datagram socket outlives its server.
+        connects, of_datagrams = (+self._latency.evidence.activity[key] for key in (CONNECTS, DATAGRAM_CONNECTS))
+        has_connected = any(int(since_s) <= at_s < self._stop for at_s in connects)
+        return connects.total() > of_datagrams.total() and not has_connected
+
+
 def script_cause(
     latency: LatencyStore, name: str, seconds: tuple[float, int], grace: Period, restarts_s: Sequence[float] = ()
 ) -> ScriptCause | None:
@@ -51,28 +73,16 @@ def script_cause(
     """
     (begin_s, stop), (healed_s, deadline_s) = seconds, grace
     evidence, row = latency.evidence, name if name in latency.operations() else None
-    dials = [dial for dial in latency.rows_in(Role.CONNECT) if not row or dial.startswith(f"{row.partition(' ')[0]} ")]
     if cause := _open_breaker(latency, row, seconds, grace):
         return cause
-    if row and (is_http(row) or row in dials):  # neither needs an earlier connection
+    dials = _Dials(latency, row, stop)
+    if row and (is_http(row) or row in dials.rows):  # neither needs an earlier connection
         return None
-
-    def attempts(outcome: int, since_s: float) -> list[int]:
-        counted = (second for dial in dials for second in latency.counts_by_second(dial, int(since_s), stop))
-        return [at_s for at_s, _, outcomes in counted if outcomes[outcome]]
-
-    def never_dialled(since_s: float) -> bool:
-        if dials:
-            return not attempts(OK, since_s)
-        # Only Python's sockets are seen, and a datagram socket outlives its server.
-        connects, of_datagrams = (+evidence.activity[key] for key in (CONNECTS, DATAGRAM_CONNECTS))
-        return connects.total() > of_datagrams.total() and not any(int(since_s) <= at_s < stop for at_s in connects)
-
-    refused_s = max(attempts(FAILED, begin_s), default=-math.inf)
+    refused_s = max(dials.seconds_with(FAILED, begin_s), default=-math.inf)
     has_reused = any(healed_s <= at_s < stop for at_s in evidence.seconds_observed(NOT_RECONNECTED, row))
-    if refused_s < healed_s and (has_reused or any(map(never_dialled, restarts_s))):
+    if refused_s < healed_s and (has_reused or any(map(dials.have_ceased, restarts_s))):
         return ScriptCause(Omission.DIAL, max(begin_s, refused_s, *restarts_s))
-    is_accepting = refused_s == -math.inf or (refused_s < deadline_s and attempts(OK, refused_s))
+    is_accepting = refused_s == -math.inf or (refused_s < deadline_s and dials.seconds_with(OK, refused_s))
     # A row that the script reports itself may be about any of its connections.
     needs_setup = not row or row in evidence.after_on_start or row in evidence.heard
     lacks_setup = any(refused_s <= at_s < stop for at_s in evidence.seconds_observed(SETUP_NOT_REPEATED))

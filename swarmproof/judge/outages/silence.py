@@ -107,28 +107,33 @@ class Demand:
     def silence(self, name: str, members: Sequence[str], gap: Gap, faults_s: Sequence[float]) -> Incident | None:
         """Return a gap of the names `members` as a silence; None if it is ordinary. Faults began at `faults_s`."""
         is_with_fault = any(abs(gap.after - int(at_s)) <= 1 for at_s in faults_s)
-        is_busy, meanwhile = gap.missing >= MISSING_REQUESTS, self._meanwhile(members, gap)
+        meanwhile = self._meanwhile(members, gap)
         spans_fault = any(gap.after < at_s < gap.before for at_s in faults_s)  # which explains what happened meanwhile
         if not is_with_fault and (spans_fault or not meanwhile) and self._nobody_missed(name, members, gap):
             return None
         if is_with_fault and not gap.is_final and self._was_overdue(name, gap):
             return None  # the users' interruptions have its exact times
-        # A late push neither fails nor hangs, so its gap is all that shows of the fault, however light the load.
-        is_held_up = is_with_fault and not gap.is_final and self._latency.evidence.role_of(name) is Role.PUSH
-        has_ceased_with_fault = is_with_fault and gap.is_final and is_busy  # even if its users ended or slept
-        if not has_ceased_with_fault:
-            if self._lacked_rows(members, gap):
-                return None
-            if self._load_paused(members, gap) or not (meanwhile or ((is_busy or is_held_up) and gap.is_sudden)):
-                return None
-            if not meanwhile and self._users_moved_on(members, gap):
-                return None
+        if self._is_pause(name, members, gap, is_with_fault=is_with_fault, was_tried=bool(meanwhile)):
+            return None
         end_s = self._end_s if gap.is_final else min(gap.before + 1, self._end_s)
         after = next(iter(self._seconds_with_users(gap)), gap.after + 2) - 2  # users are noticed up to a second late
         bounds = after, end_s, after + 1, gap.before
         doubt = meanwhile or self._other_sign(name, members, gap)
         found = Incident(name, SILENT, *bounds, not gap.is_final, doubt=doubt, was_tried=bool(meanwhile))
         return replace(found, has_blocked_users=self._were_blocked(gap))
+
+    def _is_pause(self, name: str, members: Sequence[str], gap: Gap, *, is_with_fault: bool, was_tried: bool) -> bool:
+        """Whether the users may simply not have asked. If `was_tried`, something shows that they did."""
+        is_busy = gap.missing >= MISSING_REQUESTS
+        if is_with_fault and gap.is_final and is_busy:
+            return False  # even if its users ended or slept
+        if self._lacked_rows(members, gap) or self._load_paused(members, gap):
+            return True
+        if was_tried:
+            return False
+        # A late push neither fails nor hangs, so its gap is all that shows of the fault, however light the load.
+        is_held_up = is_with_fault and not gap.is_final and self._latency.evidence.role_of(name) is Role.PUSH
+        return not ((is_busy or is_held_up) and gap.is_sudden) or self._users_moved_on(members, gap)
 
     def _nobody_missed(self, name: str, members: Sequence[str], gap: Gap) -> bool:
         """Whether the users' records show a greeting, a rare push, or work that was done."""

@@ -15,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.intervals import joined
 from swarmproof.judge.outages.availability import REGULAR_WAITS
@@ -122,48 +122,76 @@ def _joined(stalls: Iterable[Incident]) -> list[Incident]:
     return sorted(merged, key=lambda stall: stall.begin_s)
 
 
+class _LongWait(NamedTuple):
+    key: WaitKey
+    period: Period
+    length_s: float
+    #: That of the other waits; infinite if they are too few.
+    p99_s: float
+
+    def may_be_due_to(self, generator: Stalls) -> bool:
+        """Whether it would be usual without the stalls of the generator."""
+        if self.key.outcome != ANSWERED or not generator.long(*self.period):
+            return False
+        least_s = max(_LEAST_S, STALL_FACTOR * self.p99_s if self.p99_s < math.inf else 0)
+        return self.length_s - generator.delay_s(*self.period) < least_s
+
+
+class _Norm:
+    """What is usual for the waits of one name, for data or for events."""
+
+    def __init__(self, table: _Table, disturbed: Sequence[Period], generator: Stalls, *, for_events: bool) -> None:
+        self._disturbed, self._for_events = disturbed, for_events
+        unusual = [*disturbed, *(stall[:2] for stall in generator.long())]
+        self._first, self._later = (_Usual(table, unusual, is_first=is_first) for is_first in (True, False))
+        answered = (waits for key, waits in table.items() if key.outcome == ANSWERED)
+        self._longest_s = max((waits.longest_s for waits in answered), default=0.0)
+        self.long_waits = [
+            _LongWait(key, _period(key, waits), waits.longest_s, self._usual_s(key, 0.99))
+            for key, waits in table.items()
+            if waits.longest_s >= (_LEAST_OPEN_S if key.outcome == STOPPED else _LEAST_S)
+        ]
+        # Behind heartbeats, a feed that has died looks like one with nothing more to say, unless a fault silenced it.
+        self._falls_quiet = for_events and any(
+            not _is_disturbed((begin_s, begin_s + max(_LEAST_S, p99_s)), disturbed)
+            for key, (begin_s, _), length_s, p99_s in self.long_waits
+            if key.outcome != ANSWERED and length_s >= STALL_FACTOR * p99_s
+        )
+
+    def _usual_s(self, key: WaitKey, share: float) -> float:
+        # A model may think for long before its first token, and a periodic stream may begin at any phase.
+        apart = key.second if key.outcome == ANSWERED else None
+        of_later = self._later.quantile_s(share, apart)
+        of_its_kind = self._first.quantile_s(share, apart) if key.is_first else of_later
+        return math.inf if of_its_kind is None else max(of_its_kind, of_later or 0)
+
+    def proof_of(self, wait: _LongWait) -> tuple[str, bool] | None:
+        """Return its symptom, and whether it is a suspicion; None if it is usual."""
+        key, period, length_s, p99_s = wait
+        undecided = (IDLE, False) if key.outcome == STOPPED else _SUSPECT
+        for_data, is_answered = not self._for_events, key.outcome == ANSWERED
+        if length_s >= STALL_FACTOR * p99_s:
+            if not (for_data or self._later.is_regular):
+                return _SUSPECT
+            return undecided if self._falls_quiet else _UNUSUAL
+        if for_data and not is_answered and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * self._longest_s):
+            return undecided  # data never came again, and no earlier wait was nearly as long
+        if length_s >= HANG_FACTOR * self._usual_s(key, 0.5):
+            return _SUSPECT  # several pauses are each other's p99
+        if for_data and is_answered and p99_s == math.inf and _is_disturbed(period, self._disturbed):
+            return _UNUSUAL  # it met a fault, and no other wait shows that it is usual
+        return None
+
+
 def _stalls(
     name: str, table: _Table, disturbed: Sequence[Period], generator: Stalls, *, for_events: bool
 ) -> Iterator[Incident]:
-    unusual = [*disturbed, *(stall[:2] for stall in generator.long())]
-    first, later = (_Usual(table, unusual, is_first=is_first) for is_first in (True, False))
-
-    def usual_s(key: WaitKey, share: float) -> float:
-        # A model may think for long before its first token, and a periodic stream may begin at any phase.
-        apart = key.second if key.outcome == ANSWERED else None
-        of_later = later.quantile_s(share, apart)
-        of_its_kind = first.quantile_s(share, apart) if key.is_first else of_later
-        return math.inf if of_its_kind is None else max(of_its_kind, of_later or 0)
-
-    longest_s = max((waits.longest_s for key, waits in table.items() if key.outcome == ANSWERED), default=0.0)
-    long_waits = [
-        (key, _period(key, waits), waits.longest_s, usual_s(key, 0.99))
-        for key, waits in table.items()
-        if waits.longest_s >= (_LEAST_OPEN_S if key.outcome == STOPPED else _LEAST_S)
-    ]
-    # Behind heartbeats, a feed that has died looks like one with nothing more to say, unless a fault silenced it.
-    falls_quiet = for_events and any(
-        not _is_disturbed((begin_s, begin_s + max(_LEAST_S, p99_s)), disturbed)
-        for key, (begin_s, _), length_s, p99_s in long_waits
-        if key.outcome != ANSWERED and length_s >= STALL_FACTOR * p99_s
-    )
-    for key, period, length_s, p99_s in long_waits:
-        undecided = (IDLE, False) if key.outcome == STOPPED else _SUSPECT
-        if length_s >= STALL_FACTOR * p99_s:
-            proof = undecided if falls_quiet else _UNUSUAL
-            proof = proof if later.is_regular or not for_events else _SUSPECT
-        elif not for_events and key.outcome != ANSWERED and length_s >= max(RELAPSE_S, _BEYOND_LONGEST * longest_s):
-            proof = undecided  # data never came again, and no earlier wait was nearly as long
-        elif length_s >= HANG_FACTOR * usual_s(key, 0.5):
-            proof = _SUSPECT  # several pauses are each other's p99
-        elif not for_events and key.outcome == ANSWERED and p99_s == math.inf and _is_disturbed(period, disturbed):
-            proof = _UNUSUAL  # it met a fault, and no other wait shows that it is usual
-        else:
-            continue
-        least_s = max(_LEAST_S, STALL_FACTOR * p99_s if p99_s < math.inf else 0)
-        if key.outcome == ANSWERED and generator.long(*period) and length_s - generator.delay_s(*period) < least_s:
-            proof = _SUSPECT
-        yield Incident(name, proof[0], *period, *period, has_ended=key.outcome != STOPPED, is_suspicion=proof[1])
+    norm = _Norm(table, disturbed, generator, for_events=for_events)
+    for wait in norm.long_waits:
+        if proof := norm.proof_of(wait):
+            symptom, is_suspicion = _SUSPECT if wait.may_be_due_to(generator) else proof
+            has_ended = wait.key.outcome != STOPPED
+            yield Incident(name, symptom, *wait.period, *wait.period, has_ended=has_ended, is_suspicion=is_suspicion)
 
 
 def _period(key: WaitKey, waits: Waits) -> Period:

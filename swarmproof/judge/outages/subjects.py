@@ -50,21 +50,20 @@ class Requests:
         self.timeline = partial(Availability, latency, end_s=self.end_s, warm_s=self.warm_s)
         #: Later successes show no recovery.
         self.cutoff_s = math.inf
-        evidence, rows = latency.evidence, [name for name in latency.operations() if not _is_setup(latency, name)]
-        if only_holds(latency):  # its rows are silent while all is well
-            rows = []
-        last = {name: max(latency.seconds(name), default=0) for name in rows}
-        calls = {name: at_s for name, at_s in last.items() if not evidence.is_connection_attempt(name)}
-        #: The names to examine. Connection attempts count only if the users got no further than connecting.
-        self.names = [name for name in rows if name in calls or last[name] > max(calls.values(), default=0) + RELAPSE_S]
+        #: The names to examine.
+        self.names = _examined_names(latency)
         ordinary = [name for name in self.names if not name.startswith(_ATTACKS)]
         self.subjects = _subjects(latency, ordinary)
-        asked = (name for name in ordinary if name not in evidence.intervals and name not in evidence.one_way)
-        self._answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
-        if evidence.intervals and all(
-            self.counts_only_failures(name) or _is_login(latency, name) for name in self._answered
-        ):
-            self._answered = []  # the users only listen, so their pushes show whether the server works
+        self._answered = self._with_responses(ordinary)
+
+    def _with_responses(self, names: list[str]) -> list[str]:
+        """Return none if the users only listen: their pushes then show whether the server works."""
+        latency, evidence = self.latency, self.latency.evidence
+        asked = (name for name in names if name not in evidence.intervals and name not in evidence.one_way)
+        answered = [name for name in asked if not 0 < latency.untimed(name) == latency.outcomes(name)[OK]]
+        if evidence.intervals and all(self.counts_only_failures(name) or _is_login(latency, name) for name in answered):
+            return []
+        return answered
 
     def of_classes(self, classes: Collection[str]) -> Requests:
         """Return the requests of these user classes."""
@@ -160,6 +159,16 @@ def in_words(subject: str) -> str:
     return "the service" if subject == ALL_NAMES else subject
 
 
+def _examined_names(latency: LatencyStore) -> list[str]:
+    """Connection attempts count only if the users got no further than connecting."""
+    if only_holds(latency):  # its rows are silent while all is well
+        return []
+    rows = [name for name in latency.operations() if not _is_setup(latency, name)]
+    last = {name: max(latency.seconds(name), default=0) for name in rows}
+    calls = {name: at_s for name, at_s in last.items() if not latency.evidence.is_connection_attempt(name)}
+    return [name for name in rows if name in calls or last[name] > max(calls.values(), default=0) + RELAPSE_S]
+
+
 def _is_login(latency: LatencyStore, name: str) -> bool:
     senders = [account for account in latency.evidence.load.classes.values() if name in account.requests]
     return bool(senders) and all(succeeded_only_at_start(account, name) for account in senders)
@@ -182,8 +191,20 @@ def _is_setup(latency: LatencyStore, name: str) -> bool:
 
 
 def _subjects(latency: LatencyStore, examined: list[str]) -> dict[str, list[str]]:
-    """Return the names of each timeline. A name with an id in it has too few requests to show an outage by itself."""
-    counts = {name: sum(latency.outcomes(name)[:3]) for name in examined}
+    """Return the names of each timeline."""
+    families = _families({name: sum(latency.outcomes(name)[:3]) for name in examined})
+    grouped = {name for names in families.values() for name in names}
+    subjects = {name: [name] for name in examined if name not in grouped}
+    # Some clients report a failure under the same name with another request type.
+    working = {name.partition(" ")[2]: name for name in subjects if latency.outcomes(name)[OK]}
+    for name in [name for name in subjects if not is_http(name) and not latency.outcomes(name)[OK]]:
+        if (twin := working.get(name.partition(" ")[2])) and latency.evidence.role_of(name) is Role.REQUEST:
+            subjects[twin] += subjects.pop(name)
+    return subjects | {f"{request_type} {RARE_NAMES}": names for request_type, names in families.items()}
+
+
+def _families(counts: dict[str, int]) -> dict[str, list[str]]:
+    """Return by request type the names with ids, which have too few requests to show an outage by themselves."""
     shapes = {name: without_ids(name) for name, count in counts.items() if count < BUSY}
     alike = Counter(shapes.values())
     one_offs = sum(count <= _ONE_OFF for count in counts.values())
@@ -195,12 +216,4 @@ def _subjects(latency: LatencyStore, examined: list[str]) -> dict[str, list[str]
     for name in filter(is_folded, counts):  # it takes the family's requests from the limit on
         if (family := families.get(name.partition(" ")[0])) and name not in family:
             family.append(name)
-    families = {request_type: names for request_type, names in families.items() if len(names) >= FAMILY}
-    grouped = {name for names in families.values() for name in names}
-    subjects = {name: [name] for name in counts if name not in grouped}
-    # Some clients report a failure under the same name with another request type.
-    working = {name.partition(" ")[2]: name for name in subjects if latency.outcomes(name)[OK]}
-    for name in [name for name in subjects if not is_http(name) and not latency.outcomes(name)[OK]]:
-        if (twin := working.get(name.partition(" ")[2])) and latency.evidence.role_of(name) is Role.REQUEST:
-            subjects[twin] += subjects.pop(name)
-    return subjects | {f"{request_type} {RARE_NAMES}": names for request_type, names in families.items()}
+    return {request_type: names for request_type, names in families.items() if len(names) >= FAMILY}

@@ -141,17 +141,8 @@ def is_hang(line: Availability, wait: Sign) -> bool:
 
 def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tuple[Period, bool]]:
     """Yield the unusually long hangs, and whether enough other requests prove that. One of `patience_s` needs few."""
-    # Timeouts that no success follows are a hang only if the name was left waiting when the load ended.
-    final = line.failures_in(line.successes.before(math.inf) - HANGS_S, math.inf)
-    is_waiting = any(wait.ending == Ending.ABANDONED or wait.last_s >= line.end_s + HANGS_S for wait in line.waits)
-    is_waiting |= count_of(final) > 1 and any(wait.last_s >= line.end_s for wait in line.waits)
-    hangs: dict[float, Sign] = {}  # the longest before each success
-    for wait in sorted(line.waits, key=lambda wait: wait.took_s):
-        resumed_s = line.successes.after(wait.last_s)
-        if is_hang(line, wait) and (resumed_s < math.inf or is_waiting or wait.took_s >= patience_s):
-            hangs[resumed_s] = wait
     is_last_proven: bool | None = None
-    for resumed_s, wait in sorted(hangs.items()):
+    for resumed_s, wait in sorted(_longest_hangs(line, patience_s).items()):
         first, stop, has_resumed = int(wait.first_s), int(wait.last_s) + 2, resumed_s < line.end_s
         earlier = line.usual_times(first - _AROUND_S, first + 1)
         is_proven = _is_long(wait, earlier, patience_s, has_resumed=has_resumed)
@@ -173,6 +164,20 @@ def hanging_unexpectedly(line: Availability, patience_s: float) -> Iterator[tupl
                 continue  # one slow request, while other names worked
         is_last_proven = is_proven
         yield (wait.first_s, wait.last_s), is_proven
+
+
+def _longest_hangs(line: Availability, patience_s: float) -> dict[float, Sign]:
+    """Return the longest hang before each success, by the time of that; the last may be infinite."""
+    # Timeouts that no success follows are a hang only if the name was left waiting when the load ended.
+    final = line.failures_in(line.successes.before(math.inf) - HANGS_S, math.inf)
+    is_waiting = any(wait.ending == Ending.ABANDONED or wait.last_s >= line.end_s + HANGS_S for wait in line.waits)
+    is_waiting |= count_of(final) > 1 and any(wait.last_s >= line.end_s for wait in line.waits)
+    hangs: dict[float, Sign] = {}
+    for wait in sorted(line.waits, key=lambda wait: wait.took_s):
+        resumed_s = line.successes.after(wait.last_s)
+        if is_hang(line, wait) and (resumed_s < math.inf or is_waiting or wait.took_s >= patience_s):
+            hangs[resumed_s] = wait
+    return hangs
 
 
 def held_together(line: Availability) -> Iterator[Period]:

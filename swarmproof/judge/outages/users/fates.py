@@ -48,6 +48,20 @@ class Fate(NamedTuple):
     denied_s: float = 0.0
 
 
+class _Pause(NamedTuple):
+    """An unusual pause, and what ties it to a fault."""
+
+    length_s: float
+    #: Until when its users certainly waited.
+    denied_s: float
+    #: Whether it began while any user may have met the fault.
+    is_during: bool
+    #: Whether it began by the deadline after another interruption, such as a reconnect.
+    follows: bool
+    #: Whether a request waited for longer than a recovery may take.
+    is_long_hang: bool
+
+
 class FaultWindow:
     """The time from one fault to the next, in which `present` users ran."""
 
@@ -246,7 +260,25 @@ class FaultWindow:
         return row.noticed_s < since_s and impact.begin_s - HISTORY * row.usual_s <= row.first_s <= impact.deadline_s
 
     def _of_unusual_pause(self, row: Interruption, background: Background) -> Fate | None:
-        impact, length_s = self.impact, (row.resumed_s or row.last_s) - row.first_s
+        length_s = self._unusual_length_s(row, background)
+        if length_s is None or not self._was_regular(row, background):
+            return None
+        impact = self.impact
+        pause = _Pause(
+            length_s,
+            denied_s=row.last_s - self._stalls.lateness_s(row.last_s),
+            is_during=row.first_s <= self.over_s + row.usual_s,
+            follows=(row.previous_s or 0) >= impact.begin_s and row.first_s <= impact.deadline_s,
+            is_long_hang=row.kind is InterruptionKind.WAIT and length_s >= impact.bound_s,
+        )
+        has_resumed = not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s
+        if self._has_ended(row) or has_resumed:
+            return self._of_ended_pause(row, pause)
+        return None if background.runs_dry else self._of_open_pause(row, pause)
+
+    def _unusual_length_s(self, row: Interruption, background: Background) -> float | None:
+        """Return the length of a pause without the generator's stalls; None if that is ordinary."""
+        length_s = (row.resumed_s or row.last_s) - row.first_s
         if row.kind is InterruptionKind.PUSH and self._has_ceased_for_all(row, background):
             # The row omits a usual gap at each end. That margin is for the unluckiest of many users, not for all.
             length_s = max(length_s, row.last_s + row.usual_s - self.over_s)
@@ -254,30 +286,27 @@ class FaultWindow:
             length_s -= self._stalls.delay_s(row.first_s, row.last_s)
             if length_s < max(HANGS_S, STALL_FACTOR * row.usual_s):
                 return None
-        if background.is_ordinary_pause(length_s) or not self._was_regular(row, background):
+        return None if background.is_ordinary_pause(length_s) else length_s
+
+    def _of_ended_pause(self, row: Interruption, pause: _Pause) -> Fate | None:
+        impact = self.impact
+        is_continued = pause.length_s >= RELAPSE_S and waits_again(row, impact)
+        if not (pause.is_during or is_continued or (pause.is_long_hang and row.first_s <= impact.deadline_s)):
             return None
-        denied_s = row.last_s - self._stalls.lateness_s(row.last_s)
-        is_during = row.first_s <= self.over_s + row.usual_s
-        # It may also follow a reconnect, or the first pushes after one.
-        follows = (row.previous_s or 0) >= impact.begin_s and row.first_s <= impact.deadline_s
-        has_resumed = not row.has_relapsed and 0 < (row.resumed_s or 0) <= self._requests.cutoff_s
-        is_request = row.kind is InterruptionKind.WAIT
-        is_long_hang = is_request and length_s >= impact.bound_s
-        if self._has_ended(row) or has_resumed:
-            is_continued = length_s >= RELAPSE_S and waits_again(row, impact)
-            if not (is_during or is_continued or (is_long_hang and row.first_s <= impact.deadline_s)):
-                return None
-            # Any request may be slow, and any feed quiet, at some time of a long fault.
-            is_tied = row.first_s <= impact.injected_s + HANGS_S + row.usual_s or row.end_s >= impact.healed_s - GAP_S
-            denied_s *= (is_tied or follows) and not only_slows(impact.fault)
-            return Fate(row, Outcome.SERVED, row.resumed_s or row.end_s, denied_s)
-        if background.runs_dry or not (is_during or follows or is_long_hang):
+        # Any request may be slow, and any feed quiet, at some time of a long fault.
+        is_tied = row.first_s <= impact.injected_s + HANGS_S + row.usual_s or row.end_s >= impact.healed_s - GAP_S
+        was_denied = (is_tied or pause.follows) and not only_slows(impact.fault)
+        return Fate(row, Outcome.SERVED, row.resumed_s or row.end_s, pause.denied_s if was_denied else 0.0)
+
+    def _of_open_pause(self, row: Interruption, pause: _Pause) -> Fate | None:
+        if not (pause.is_during or pause.follows or pause.is_long_hang):
             return None
-        until_s = impact.deadline_s if self._has_left(row) or only_slows(impact.fault) else self.over_s
-        is_cut_short = row.last_s <= until_s or length_s < RELAPSE_S
+        until_s = self.impact.deadline_s if self._has_left(row) or only_slows(self.impact.fault) else self.over_s
+        is_cut_short = row.last_s <= until_s or pause.length_s < RELAPSE_S
         if is_cut_short and row.ending is not InterruptionEnd.STOPPED:
             return Fate(row, Outcome.UNTRIED)
-        return Fate(row, Outcome.UNSERVED, denied_s=denied_s if is_request or row.kind is InterruptionKind.PUSH else 0)
+        was_denied = row.kind in (InterruptionKind.WAIT, InterruptionKind.PUSH)
+        return Fate(row, Outcome.UNSERVED, denied_s=pause.denied_s if was_denied else 0)
 
     def _has_ceased_for_all(self, row: Interruption, background: Background) -> bool:
         is_counted = self._requests.latency.evidence.role_of(row.name) is Role.PUSH  # unlike the events of a stream

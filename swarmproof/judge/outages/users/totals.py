@@ -46,6 +46,25 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     unserved = sum((account.unserved & account.running for account in concerned), Counter[int]())
     active = sum(account.active_users for account in staying.values())  # a rate may leave many without a task
     windows = [FaultWindow(impact, requests, _present(running, impact)) for impact in impacts]
+    fates = _fates_by_window(windows, classes, requests)
+    pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
+    for window in windows:
+        impact, judged = window.impact, [*fates[window], *window.last_attempts(pending, fates[window])]
+        impact.unserved = list(_unserved(impact, fates[window], staying))
+        impact.waiting = list(_waiting(fates[window]))
+        counted = [fate for fate in judged if fate.row.class_name in staying]
+        users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, requests)
+        impact.users = users | UserRecovery(present=max(min(users.present, active or users.present), users.affected))
+        _add_bounds(window, fates[window], requests, impacts[0].begin_s)
+        _bound_by_new_messages(impact, fates[window])
+        _bound_by_timeouts(impact, fates[window])
+
+
+def _fates_by_window(
+    windows: Sequence[FaultWindow], classes: Container[str], requests: Requests
+) -> dict[FaultWindow, list[Fate]]:
+    """Return the interruptions of these classes that each fault caused, and add those that linger to its harm."""
+    impacts = [window.impact for window in windows]
     names: dict[str, list[str]] = defaultdict(list)
     for name in requests.latency.operations():
         names[route_of(name)].append(name)
@@ -53,7 +72,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
     for row in with_dead_backlogs(requests, impacts):
         if row.class_name in classes:
             groups[_group_of(row)].append(row)
-    fates: dict[FaultWindow, list[Fate]] = defaultdict(list)
+    fates: dict[FaultWindow, list[Fate]] = {window: [] for window in windows}
     steps, strays = set(ordinary_steps(requests, impacts)), stray_shares(requests, impacts)
     for (class_name, _, route, destination), rows in groups.items():
         if (class_name, route, destination) in steps:
@@ -67,17 +86,7 @@ def add_users(impacts: Sequence[Impact], requests: Requests) -> None:
             harmed_until_s = window.impact.harmed_until_s
             for row in (row for row in interruptible(within) if window.lingers(row, background)):
                 harmed_until_s[row.name] = max(harmed_until_s.get(row.name, 0.0), row.last_s)
-    pending = [row for row in requests.interruptions if row.kind is InterruptionKind.WAIT and row.is_primary]
-    for window in windows:
-        impact, judged = window.impact, [*fates[window], *window.last_attempts(pending, fates[window])]
-        impact.unserved = list(_unserved(impact, fates[window], staying))
-        impact.waiting = list(_waiting(fates[window]))
-        counted = [fate for fate in judged if fate.row.class_name in staying]
-        users = _count(impact, counted, _present(present, impact), unserved) | _count_visits(impact, requests)
-        impact.users = users | UserRecovery(present=max(min(users.present, active or users.present), users.affected))
-        _add_bounds(window, fates[window], requests, impacts[0].begin_s)
-        _bound_by_new_messages(impact, fates[window])
-        _bound_by_timeouts(impact, fates[window])
+    return fates
 
 
 def redirected_senders(impact: Impact, name: str, requests: Requests) -> list[Interruption]:
@@ -149,11 +158,7 @@ def _count(impact: Impact, fates: Sequence[Fate], present: int, unserved_by_seco
     # A user with several outcomes counts for the first of these.
     worst_first = accumulate([lost, listening, having(Outcome.RECONNECTED), untried])
     unserved, with_waiting, with_reconnected, not_served = map(_users_left_with, worst_first)
-    rows = [fate.row for fate in fates if fate.outcome is not Outcome.WAITING]
-    first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
-    carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
-    affected = max(first, min(first + carried, present), not_served, *(row.users for row in rows))
-    affected = max(affected, _unserved_at_once(impact, unserved_by_second))
+    affected = max(_interrupted(impact, fates, present), not_served, _unserved_at_once(impact, unserved_by_second))
     served = [fate for fate in fates if fate.outcome is Outcome.SERVED and affected > not_served]
     return UserRecovery(
         fault=impact.fault.id,
@@ -169,6 +174,14 @@ def _count(impact: Impact, fates: Sequence[Fate], present: int, unserved_by_seco
         at_least_s=max((_took_s(impact, fate.row, fate.row.last_s) for fate in served), default=None),
         interruptions=sorted({str(fate.row.kind) for fate in fates}),
     )
+
+
+def _interrupted(impact: Impact, fates: Sequence[Fate], present: int) -> int:
+    """Count each user by its first interruption since the fault, or by one that an earlier fault passed on."""
+    rows = [fate.row for fate in fates if fate.outcome is not Outcome.WAITING]
+    first = sum(row.users for row in rows if (row.previous_s or 0) < impact.begin_s <= row.last_noticed_s)
+    carried = _users_left_with(row for row in rows if row.last_noticed_s < impact.begin_s)
+    return max(first, min(first + carried, present), *(row.users for row in rows))
 
 
 def _took_s(impact: Impact, row: Interruption, until_s: float) -> float:
