@@ -285,7 +285,7 @@ def read_contents(
     if not contents.latency.operations():
         contents.notes.append("no response times were recorded, so there are no percentiles")
     routine = contents.notes[earlier:] if failed == contents.latency.outcomes()[FAILED] else []
-    contents.notes += contents.latency.metrics.notes()
+    contents.notes += contents.latency.metrics.notes(contents.latency.span(), contents.start_ns)
     nothing: tuple[Counter[tuple[str, str]], list[Violation]] = (Counter(), [])
     counts, contents.examples = _read(contents, "violations", lambda: read_violations(run), nothing)
     contents.violations = dict(counts)

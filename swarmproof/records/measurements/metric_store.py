@@ -4,14 +4,18 @@ They are stored apart from the latencies, so no request total can include them. 
 count only against an upper limit: mixed in, quick failures would pass it, and left out, timeouts would.
 """
 
-from collections import Counter
+import math
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any, Final, cast
 
 import numpy as np
 
+from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import redact
+from swarmproof.core.units import NS_PER_S
 from swarmproof.records.measurements.distribution import Distribution, DistributionSum, checked
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.latency_pages import Pages, Row
@@ -26,11 +30,17 @@ from swarmproof.records.measurements.metrics import (
     TIME,
     UNFINISHED,
 )
+from swarmproof.records.run.span import Span
 
 _NOTHING: Final = Distribution().pack()
 #: A healthy block or task that the end of the load interrupts has hardly ever run for this multiple of its p99.
 HUNG_FACTOR: Final = 2
 _KINDS: Final = (*OF_SCRIPT, *BUILT_IN)
+#: A metric has stopped if its final silence exceeds all of these: so many seconds, this share of the load, and this
+#: multiple of its longest earlier silence. A shorter one may be a think time, or the end of a ramp.
+_STOPPED_S: Final = 2
+_STOPPED_SHARE: Final = 0.1
+_STOPPED_FACTOR: Final = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +85,8 @@ class MetricInfo:
     #: All its values by outcome, kept up to date: a live view asks for them every second.
     totals: tuple[DistributionSum, ...] = field(default_factory=lambda: tuple(DistributionSum() for _ in range(3)))
     counts: list[int] = field(default_factory=lambda: [0, 0, 0])
+    #: The last second that has a value.
+    last_s: int = 0
 
     @property
     def is_time(self) -> bool:
@@ -139,6 +151,7 @@ class MetricStore:
         counts[outcome] = int(np.frombuffer(packed[1], "<u4").sum())
         info.counts[outcome] += counts[outcome]
         info.totals[outcome].add(packed)
+        info.last_s = max(info.last_s, second)
         row = (counts, packed, _NOTHING) if outcome == COMPLETE else (counts, _NOTHING, packed)
         self._pages.add(info.name, second, cast(Row, row))
         first, end = self.extent or (second, second)
@@ -185,8 +198,32 @@ class MetricStore:
         """Whether another process may have dropped values of this name."""
         return bool(self.dropped[info.kind if info.kind in BUILT_IN else METRIC])
 
-    def notes(self) -> Iterator[str]:
-        """Yield a sentence about each kind of values that were not kept."""
+    def stopped(self, load: Span) -> dict[str, tuple[int, int]]:
+        """Return the script's metrics whose values ceased well before the load did, with their seconds [first, end)."""
+        found = {}
+        for info in self.all():
+            silence_s = load.end_s - (info.last_s + 1)
+            if info.kind == METRIC and silence_s > max(_STOPPED_S, _STOPPED_SHARE * load.length_s):
+                seconds = sorted(second for second, _ in self.counts_by_second(info.name))
+                if silence_s > _STOPPED_FACTOR * max(
+                    (later - second for second, later in pairwise(seconds)), default=0
+                ):
+                    found[info.name] = seconds[0], info.last_s + 1
+        return found
+
+    def _notes_on_periods(self, load: Span, zero_s: float) -> Iterator[str]:
+        """Say for which period the metrics that stopped have values, in seconds from `zero_s`."""
+        by_period = defaultdict(list)
+        for name, period in self.stopped(load).items():
+            by_period[period].append(name)
+        for (first_s, end_s), names in by_period.items():
+            who = f"the metrics {name_some(names)} have" if names[1:] else f"the metric {names[0]} has"
+            begin, end = max(math.floor(first_s - zero_s), 0), math.ceil(end_s - zero_s)
+            period = f"from {begin} s to {end} s" if end > 0 else "from before the load"
+            yield f"{who} values only {period}, and the load ran until {load.end_s - zero_s:.0f} s"
+
+    def notes(self, load: Span | None = None, zero_ns: int | None = None) -> Iterator[str]:
+        """Yield a sentence about each kind of values that were not kept and, for a finished load, that ceased."""
         for kind, count in sorted(self.dropped.items()):
             names = f"{MAX_METRICS} metrics and groups" if kind == METRIC else f"{MAX_BUILT_IN_NAMES} '{kind}' metrics"
             yield f"{count} values were dropped: a process keeps {names}, and those that thresholds name"
@@ -195,3 +232,5 @@ class MetricStore:
                 yield f"the metric {info.name} was recorded with different units or kinds; only the first is shown"
             if info.mixes_booleans:
                 yield f"the metric {info.name} got booleans and numbers other than 0 and 1, so its mean is not a share"
+        if load:
+            yield from self._notes_on_periods(load, load.begin_s if zero_ns is None else zero_ns / NS_PER_S)

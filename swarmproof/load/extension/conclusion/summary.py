@@ -39,13 +39,13 @@ def print_summary(run: RunDirectory, store: LatencyStore, stream: TextIO) -> Non
 def _short_lines(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     contents = Contents(run, read_run_info(run).to_json(), latency=store, violations=read_violations(run)[0])
     contents.failure_examples = read_examples(run)
-    contents.warnings = list(store.metrics.notes())
+    contents.warnings = list(store.metrics.notes(store.span(), contents.start_ns))
     return [text for _, text in load_test_lines(contents, records)]
 
 
 def _details(run: RunDirectory, store: LatencyStore, records: str) -> list[str]:
     load = read_run_info(run).load
-    lines = [labelled("note", text) for text in store.metrics.notes()]
+    lines = [labelled("note", text) for text in store.metrics.notes(store.span(), load.start_ns)]
     lines += [text for _, text in failed_lines(failures_of(load.to_json(), read_examples(run)))]
     slowest = slowest_by_name(read_slowest(run)).values()
     lines += [labelled("slow", example_text(example, run)) for examples in slowest for example in examples]
