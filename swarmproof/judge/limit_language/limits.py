@@ -222,7 +222,7 @@ def read_limit(left: str, right: str) -> Limit:
 def misfit(limit: Limit) -> str:
     """Return why the limit's unit or size does not fit its figure, with a remedy; "" if it fits."""
     number, statistic = limit.value / _UNITS[limit.unit], limit.statistic
-    if statistic.is_ratio:
+    if statistic.unit is Unit.SHARE:
         if limit.unit not in (None, "%"):
             return f"{limit.metric} is a share of the requests; write it as 1% or 0.01"
         if limit.value > 1:
@@ -274,7 +274,7 @@ def parse(left: str, right: str) -> Limit:
         raise ThresholdError(f"there is no metric {metric}; there are {ANY_PERCENTILE}, {', '.join(STATISTICS)}")
     if statistic.is_of_service and not operation:
         raise ThresholdError(f"{metric} needs the name of a service, such as '{metric}{{app}} < 50MB'")
-    if statistic.is_of_outages and operation:
+    if (statistic.is_of_outages or statistic.is_of_resends) and operation:
         raise ThresholdError(f"{metric} applies to the whole run: it has no operation")
     if not statistic.is_of_samples and (phase or subject["window"] or aborts):
         raise ThresholdError(f"{metric} applies to the whole run: it has no phase or window, and cannot abort")
@@ -286,7 +286,7 @@ def parse(left: str, right: str) -> Limit:
     if aborts and phase:
         raise ThresholdError(f"{left}: a phase is evaluated after the run, so it cannot abort the run")
     is_without_faults = bool(subject["without"])
-    if is_without_faults and (operation or aborts or not statistic.is_ratio):
+    if is_without_faults and (operation or aborts or statistic.unit is not Unit.SHARE):
         raise ThresholdError(
             f"{left}: `without faults` is for a ratio without a name, and cannot abort; "
             "write it like 'fail_ratio without faults <= 0%'"

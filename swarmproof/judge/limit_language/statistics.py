@@ -40,6 +40,8 @@ class Source(Enum):
     OUTAGES = auto()
     #: The processes of the service that the limit names.
     SERVICE = auto()
+    #: The requests that clients sent again by themselves, in the whole run.
+    RESENDS = auto()
 
 
 class Unit(Enum):
@@ -120,9 +122,13 @@ class Statistic:
         return self.source is Source.SERVICE
 
     @property
+    def is_of_resends(self) -> bool:
+        return self.source is Source.RESENDS
+
+    @property
     def is_of_samples(self) -> bool:
         """Whether any seconds of the load have a figure. Otherwise only the whole run has one."""
-        return not (self.is_of_outages or self.is_of_service)
+        return not (self.is_of_outages or self.is_of_service or self.is_of_resends)
 
     @property
     def is_rate(self) -> bool:
@@ -240,6 +246,7 @@ STATISTICS: Final = {
         Statistic("sum", Source.AMOUNT, Unit.OF_SAMPLES, of_values=lambda values: values.sum),
         FAIL_RATIO,
         Statistic("unknown_ratio", Source.OUTCOMES, Unit.SHARE, outcome=UNKNOWN, better=Better.LOWER, least_samples=1),
+        Statistic("resend_ratio", Source.RESENDS, Unit.SHARE, better=Better.LOWER),
         Statistic("recovery", Source.OUTAGES, Unit.SECONDS, better=Better.LOWER, least_samples=1),
         Statistic("memory", Source.SERVICE, Unit.BYTES, better=Better.LOWER),
     )

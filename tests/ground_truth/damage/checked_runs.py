@@ -50,6 +50,7 @@ LIMITS = (
         "p99{task:Browser.browse} < 5s",
         "max{size} < 9",
         "sum{size} < 100000",
+        "resend_ratio < 90%",
         "p99{visit} < 5s",
     ),
 )

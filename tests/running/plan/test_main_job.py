@@ -119,7 +119,7 @@ def test_the_demo_follows_the_file(edited, monkeypatch, changes, kills):
         monkeypatch.setattr(module, "MAIN_PLAN", file)
     plan = load_plan("demo")[1]
     assert (plan.target[-1].nodes, plan.load.run_time, kills_of(plan)) == (5, 30, kills)
-    assert [limit.is_without_faults for limit in plan.limits] == [True, False]
+    assert [limit.is_without_faults for limit in plan.limits] == [True, True, False]
 
 
 @pytest.mark.parametrize("name", ["main", "demo"])

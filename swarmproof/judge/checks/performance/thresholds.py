@@ -27,6 +27,7 @@ from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.memory_limits import evaluate_memory
 from swarmproof.judge.checks.performance.query_limits import Period, evaluate_query
+from swarmproof.judge.checks.performance.resend_limit import evaluate_resends
 from swarmproof.judge.checks.performance.stage_limits import unless_cut, why_stage_was_spared
 from swarmproof.judge.checks.performance.stalled_limits import why_stalls_may_explain
 from swarmproof.judge.checks.performance.undelivered import EmptyArrivals, empty_arrivals, why_tasks_may_miss
@@ -239,6 +240,8 @@ def _result_by_subject(case: Case, limit: Limit) -> Result:
         return evaluate_memory(case, limit)
     if query := query_named(limit, case.info.stored_plan.prometheus.queries):
         return _result_of_query(case, limit, query)
+    if limit.statistic.is_of_resends:
+        return evaluate_resends(case, limit)
     if limit.is_without_faults:
         return result_without_faults(case, limit, partial(_result_of, case))
     if limit.statistic.is_of_outages:

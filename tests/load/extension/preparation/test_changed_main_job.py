@@ -1,5 +1,6 @@
 """The main job in a copy of the checkout, changed as docs/guides/main-job.md says, and with a server that fails."""
 
+import json
 import re
 import shutil
 import socketserver
@@ -16,6 +17,7 @@ from tests.support.real_runs import RealRun, real_run
 
 GUIDE = (ROOT / "docs/guides/main-job.md").read_text()
 LIMIT = "fail_ratio without faults <= 0%"
+RESENDS = "resend_ratio without faults < 1%"
 WEB_USER = """
 from locust import HttpUser, task
 
@@ -51,9 +53,9 @@ def block_with(word):
     return block
 
 
-def limit_of(result):
+def limit_of(result, limit=LIMIT):
     rows = result.check("thresholds").get("evidence", {}).get("results", [])
-    return next((row for row in rows if row["limit"] == LIMIT), None)
+    return next((row for row in rows if row["limit"] == limit), None)
 
 
 @contextmanager
@@ -70,10 +72,35 @@ def envelope_server(fails_every):
                     body[1] = 2 if is_error else body[1]
                     self.wfile.write(length + body)
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+    with serving(Handler) as address:
+        yield address, errors
+
+
+@contextmanager
+def f00d_device(drops_every):
+    """Yield its address, and whether it dropped each packet. It acknowledges every packet that is sent again."""
+    drops, repeating = [], set()
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            if len(head := self.rfile.read(7)) == 7:
+                packet = json.loads(self.rfile.read(int.from_bytes(head[3:])))
+                is_repeated = packet["device_id"] in repeating
+                drops.append(is_dropped := bool(drops_every) and len(drops) % drops_every == 1 and not is_repeated)
+                (repeating.add if is_dropped else repeating.discard)(packet["device_id"])
+                if not is_dropped:
+                    self.wfile.write(b"ACK")
+
+    with serving(Handler) as address:
+        yield address, drops
+
+
+@contextmanager
+def serving(handler):
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler) as server:
         server.daemon_threads = True
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"tcp://127.0.0.1:{server.server_address[1]}", errors
+        yield f"tcp://127.0.0.1:{server.server_address[1]}"
         server.shutdown()
 
 
@@ -112,6 +139,33 @@ def test_a_server_without_a_fault_may_not_fail(checkout, fails_every, options, c
     assert (result.returncode, len(read_faults(result.directory))) == (code, 1), result.console
     if code:
         assert limit_of(result)["measured"] == pytest.approx(sum(errors) / len(errors), rel=0.05)
+
+
+@pytest.mark.extended_except("lossy", "healthy")
+@pytest.mark.further
+@pytest.mark.parametrize(
+    ("drops_every", "options", "code"),
+    [(10, [], 4), (0, [], 0), (10, ["--tolerate", "resends"], 0)],
+    ids=["lossy", "healthy", "tolerated"],
+)
+def test_a_device_without_a_fault_may_not_drop_packets(checkout, drops_every, options, code):
+    with f00d_device(drops_every) as (address, drops):
+        arguments = ["MixedF00D", "--f00d-host", address, "--tolerate", "lag", *options]
+        result = real_run(checkout, None, *arguments, command="locust", users=4, until=lambda: len(drops) > 100)
+    assert (result.returncode, limit_of(result)["holds"]) == (code, True), result.console
+    share = 0 if options else sum(drops) / len(drops)
+    assert limit_of(result, RESENDS)["measured"] == pytest.approx(share, rel=0.05)
+
+
+@pytest.mark.extended
+def test_a_device_may_drop_packets_in_a_fault(checkout):
+    fault = '[[fault]]\nkind = "mode"\ntarget = "f00d"\nmode = "DISCONNECT*2,SUCCESS"\nat = "2s"\nfor = "1s"\n'
+    append(checkout / "locustfiles/main.toml", fault)
+    result = real_run(checkout, None, "MixedEnvelope", "MixedF00D", "-t", "8s", command="locust", users=6)
+    assert "request sent again" in {
+        found["kind"] for found in result.directory.read_json("verdict.json")["observations"]
+    }
+    assert (result.returncode, limit_of(result, RESENDS)["measured"]) == (0, 0), result.console
 
 
 @pytest.mark.extended
