@@ -53,31 +53,50 @@ def coverage_of(case: Case, fault: FaultRecord) -> Coverage | None:
     if deploy.changes and (failure := _failure(case, latency, fault, deploy, end_ns)):
         return Coverage(succeeded=_successes(case, latency, period) if period else 0, failure=failure)
     if fault.error:
-        phase = next((phase.name for phase in deploy.phases if not phase.is_complete), ROLLOUT)
-        step = f"make sure that {_AT_FAULT.get(phase, 'the new version')} runs, and that the load outlasts the deploy"
-        return _gap(f"is a deploy that was not completed: {fault.error_line}", step)
+        return _not_completed(fault, deploy)
     if period is None or not _seconds_in(period):
         return _gap("did not test the new version: less than a whole second of load followed the rollout")
     if not (succeeded := _successes(case, latency, period)):
         return _gap("did not test the new version: no request succeeded after the rollout")
-    if period[1] < load_end_ns and (broken := _broken_names(latency, fault, period)):
+    if period[1] < load_end_ns and (gap := _names_that_failed(case, latency, fault, period)):
+        return gap
+    found = _coverage_by_traffic(case, fault, deploy, period, end_ns)
+    return found if found.gap else found._replace(succeeded=succeeded)
+
+
+def _not_completed(fault: FaultRecord, deploy: Deploy) -> Coverage:
+    phase = next((phase.name for phase in deploy.phases if not phase.is_complete), ROLLOUT)
+    step = f"make sure that {_AT_FAULT.get(phase, 'the new version')} runs, and that the load outlasts the deploy"
+    return _gap(f"is a deploy that was not completed: {fault.error_line}", step)
+
+
+def _names_that_failed(case: Case, latency: LatencyStore, fault: FaultRecord, period: Period) -> Coverage | None:
+    """Return a gap if a version was replaced before some name was seen to work in it."""
+    if broken := _broken_names(latency, fault, period):
         return _gap(f"deployed a version in which {name_some(broken)} never succeeded", _FAILURES)
-    if period[1] < load_end_ns and (down := _names_down_at_end(case, latency, fault, period)):
+    if down := _names_down_at_end(case, latency, fault, period):
         return _gap(f"deployed a version in which {name_some(down)} had an outage until its end", _FAILURES)
+    return None
+
+
+def _coverage_by_traffic(case: Case, fault: FaultRecord, deploy: Deploy, period: Period, end_ns: int) -> Coverage:
+    """Whether the load reached the new instances, and met both versions."""
+    if not deploy.changes:  # a migration alone has no new instances
+        return Coverage()
     # Connections that move to the other pods during the rollout stay there.
-    if deploy.changes and (why := shared_targets(case).get(deploy.service)):
+    if why := shared_targets(case).get(deploy.service):
         return _gap(f"may not have tested the new version: {why}", _ROUTE)
-    level, is_certain = _traffic_of_new(case, fault, deploy, end_ns) if deploy.changes else (Reached.YES, True)
+    level, is_certain = _traffic_of_new(case, fault, deploy, end_ns)
     if is_certain and level == Reached.NO:
         return _gap("did not test the new version: it received no traffic", _ROUTE)
     if is_certain and level == Reached.PERHAPS:
         return _gap(f"may not have tested the new version: {_ONLY_IDLE}", _ROUTE)
     limits = [] if level == Reached.YES else _doubts(case, fault, deploy, period, level)
     overlap_ns = sum(end - begin for begin, end in deploy.side_by_side(end_ns))
-    is_rolling = deploy.changes and not fault.traits.stops_all_first and len(deploy.running_at(period[0])) > 1
+    is_rolling = not fault.traits.stops_all_first and len(deploy.running_at(period[0])) > 1
     if is_rolling and overlap_ns < _BRIEF_OVERLAP_NS:
         limits.append(f"both versions of {deploy.service} side by side for over {overlap_ns / NS_PER_S:.2f} s")
-    return Coverage(None, tuple(limits), succeeded)
+    return Coverage(not_checked=tuple(limits))
 
 
 def _gap(text: str, next_step: str = _LONGER) -> Coverage:
@@ -90,8 +109,7 @@ def _failure(case: Case, latency: LatencyStore, fault: FaultRecord, deploy: Depl
         return None
     seconds, accounting = _seconds_in(period), Accounting(case)
     # Any version may need a while after a restart. The next one, usually the old one, shows how long.
-    heals = (other.healed_ns or 0 for other in case.faults if other.deploy and other.deploy.service == deploy.service)
-    next_s = min((math.ceil(at_ns / NS_PER_S) for at_ns in heals if at_ns > period[1]), default=0)
+    next_s = _next_version_s(case, deploy.service, period[1])
     late_s = math.ceil(min(seconds.start + case.recovery_bound_s, seconds.stop))
 
     def is_broken(name: str | None) -> bool:
@@ -115,6 +133,12 @@ def _failure(case: Case, latency: LatencyStore, fault: FaultRecord, deploy: Depl
     text = f"the new version of {deploy.service} failed every {what}"
     text += " until it was replaced" if next_s else ""
     return Observation(BROKEN_VERSION, deploy.service, text, *period)
+
+
+def _next_version_s(case: Case, service: str, after_ns: int) -> int:
+    """Return the first whole second after the service's next deploy; 0 without one."""
+    heals = (other.healed_ns or 0 for other in case.faults if other.deploy and other.deploy.service == service)
+    return min((math.ceil(at_ns / NS_PER_S) for at_ns in heals if at_ns > after_ns), default=0)
 
 
 def _failed_rollout(deploy: Deploy, end_ns: int) -> Period | None:

@@ -4,7 +4,8 @@ A fault that silently did not happen, or that hit an idle system, proves nothing
 Slow users are not idle: the time in which load is expected before a fault grows with their pauses.
 """
 
-from typing import Any
+from collections.abc import Iterator
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 
@@ -60,78 +61,125 @@ _PACE_WITHIN_S = 120
 GAPS_SHOWN = 3
 
 
+class _Proof(NamedTuple):
+    """What one fault proves."""
+
+    #: Why it proves nothing.
+    gap: Finding | None
+    detail: dict[str, Any]
+    observation: Observation | None
+    not_checked: tuple[str, ...]
+
+
 def assess(case: Case) -> Assessment:
-    info, faults = case.info, case.faults
-    planned = len(faults) if info.planned_faults is None else info.planned_faults
-    skipped: tuple[str, ...] = ()
-    if info.interrupted:  # stopped by hand: it is judged on what happened
-        faults = [fault for fault in faults if fault.took_effect or fault.chosen]
-        ids = {one.id for one in info.schedule or ()}
-        unreached = max(len(ids - {fault.id for fault in faults}), max(planned, len(case.faults)) - len(faults))
-        skipped = (f"{plural(unreached, 'planned fault')}: the run was stopped first",) if unreached else ()
-        planned = len(faults)
+    faults, planned, unreached = _due_faults(case)
+    skipped = [f"{plural(unreached, 'planned fault')}: the run was stopped first"] if unreached else []
     if not faults and not planned:
-        reason = "the run was stopped before any fault" if skipped else "no faults were planned"
-        return Assessment.not_applicable(NAME, reason, not_checked=skipped)
-    gaps: list[Finding] = []
-    observed: list[Observation] = []
-    details: list[dict[str, Any]] = []
-    effective = sum(fault.took_effect for fault in faults)
-    for fault in faults:
-        gap, detail = _judge(case, fault)
-        if deploy := coverage_of(case, fault):
-            gap, skipped = deploy.gap or gap, skipped + deploy.not_checked
-            detail["succeeded_after_rollout"] = deploy.succeeded
-            observed += [deploy.failure] if deploy.failure else []
-        if fault.took_effect:
-            deadline = case.deadlines[FaultPeriod.of(fault)]
-            detail |= {"deadline_s": deadline.within_s, "deadline_reason": deadline.reason}
-        details.append(detail)
-        if gap:
-            gaps.append(Finding.from_message(NAME, UNKNOWN, gap).with_prefix(f"{_title(case, fault)} "))
-        if fault.took_effect and fault.error:  # the system that was judged was not whole
-            detail |= {"error": fault.error, "ended_early": fault.ended_early}
-            text = f"{_title(case, fault)} was not undone as planned: {fault.error_line}"
-            observed += [] if deploy else [Observation(FAILED_HEAL, fault.chosen or fault.target, text)]
-        if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
-            skipped += (f"{plural(int(unparsed), 'byte')} that passed {_title(case, fault)}: they were not HTTP/1",)
-        if fault.figures.get(HTTP_REPLACED) and fault.figures.get(HTTP_UNSAFE) == 0:
-            skipped += (f"idempotency under {_title(case, fault)}: it replaced only replies to GET, HEAD or OPTIONS",)
-        if age_ms := detail.get("newest_write_age_ms"):
-            age = lasting(age_ms * 1_000_000)
-            skipped += (f"the loss of writes younger than {age} in {_title(case, fault)}: the users sent none",)
-        if fault.figures.get(ALL_SYNCED):
-            skipped += (f"a write in progress in {_title(case, fault)}: all had been synced",)
-        if detail.get("messages_at_risk") == 0:
-            skipped += (f"the loss of messages in {_title(case, fault)}: every queue was empty",)
-    if not gaps and _only_empty_queues_were_hit(case, details):
-        text = "every queue was empty at each kill, so no message was at risk"
-        gaps.append(Finding.from_message(NAME, UNKNOWN, Message(text, "send more than is received")))
-    marks = sum(fault.is_mark for fault in case.faults)
-    if info.planned_faults and not info.interrupted and planned > (injected := len(case.faults) - marks):
-        text = f"only {injected} of {planned} planned faults were injected"
-        step = "raise the run time, or leave it out"
-        if case.info.load.ended_by_schedules:
-            step = "inject the faults earlier, or give the load more iterations or longer stages"
-        gaps.append(Finding.of(NAME, UNKNOWN, text, step))
+        reason = "the run was stopped before any fault" if unreached else "no faults were planned"
+        return Assessment.not_applicable(NAME, reason, not_checked=tuple(skipped))
+    proofs = [_proof_of(case, fault) for fault in faults]
+    details, gaps = [proof.detail for proof in proofs], list(_gaps(case, proofs))
+    observed = [proof.observation for proof in proofs if proof.observation]
+    skipped += [limit for proof in proofs for limit in proof.not_checked]
+    effects = _Effects.of(case, faults)
+    if effects.unverified:
+        skipped.append(f"the effect of {plural(effects.unverified, 'command fault')} without a check")
     evidence: dict[str, Any] = {
         "planned": max(planned, len(faults)),
         "recorded": len(faults),
-        "took_effect": effective,
-        "unexpected_deaths": list(info.unexpected_deaths or ()),  # the check `services` decides on them
+        "took_effect": effects.effective,
+        "unexpected_deaths": list(case.info.unexpected_deaths or ()),  # the check `services` decides on them
         "faults": details,
     }
-    unseen = sum(fault.took_effect and not fault.was_checked for fault in faults) - marks
-    words = f"; {unseen} not verified (a command without a check)" if unseen else ""
-    words += f"; {marks} not verified (marked)" if marks else ""
-    skipped += (f"the effect of {plural(unseen, 'command fault')} without a check",) if unseen else ()
-    finding = Finding.of(NAME, VALID, f"{effective} of {len(faults)} faults took effect{words}")
+    finding = Finding.of(NAME, VALID, effects.text)
     if gaps:
         finding, evidence["gaps"] = _summary_of(gaps, faults, observed), [gap.full_text for gap in gaps]
     nodes = tuple(sorted({name for fault in faults for name in fault.members}))
     before = sum(detail.get("succeeded_before", 0) for detail in details)
     examined = Examined(before, "requests just before a fault", nodes)
-    return Assessment(NAME, [finding], evidence, examined=examined, not_checked=skipped, observations=tuple(observed))
+    return Assessment(
+        NAME, [finding], evidence, examined=examined, not_checked=tuple(skipped), observations=tuple(observed)
+    )
+
+
+class _Effects(NamedTuple):
+    """How many faults were recorded and took effect, and for how many of those nothing has verified that."""
+
+    recorded: int
+    effective: int
+    #: Commands without a check.
+    unverified: int
+    marks: int
+
+    @classmethod
+    def of(cls, case: Case, faults: list[FaultRecord]) -> Self:
+        effective, marks = [fault for fault in faults if fault.took_effect], sum(one.is_mark for one in case.faults)
+        return cls(len(faults), len(effective), sum(not fault.was_checked for fault in effective) - marks, marks)
+
+    @property
+    def text(self) -> str:
+        text = f"{self.effective} of {self.recorded} faults took effect"
+        text += f"; {self.unverified} not verified (a command without a check)" if self.unverified else ""
+        return text + (f"; {self.marks} not verified (marked)" if self.marks else "")
+
+
+def _due_faults(case: Case) -> tuple[list[FaultRecord], int, int]:
+    """Return the faults to judge, how many there should be, and how many more the run was stopped before."""
+    info = case.info
+    planned = len(case.faults) if info.planned_faults is None else info.planned_faults
+    if not info.interrupted:
+        return case.faults, planned, 0
+    faults = [fault for fault in case.faults if fault.took_effect or fault.chosen]
+    missing = {one.id for one in info.schedule or ()} - {fault.id for fault in faults}
+    return faults, len(faults), max(len(missing), max(planned, len(case.faults)) - len(faults))
+
+
+def _proof_of(case: Case, fault: FaultRecord) -> _Proof:
+    gap, detail = _judge(case, fault)
+    title = _title(case, fault)
+    observation: Observation | None = None
+    not_checked = tuple(_not_checked(fault, title, detail))
+    if deploy := coverage_of(case, fault):
+        gap, observation, not_checked = deploy.gap or gap, deploy.failure, deploy.not_checked + not_checked
+        detail["succeeded_after_rollout"] = deploy.succeeded
+    if fault.took_effect:
+        deadline = case.deadlines[FaultPeriod.of(fault)]
+        detail |= {"deadline_s": deadline.within_s, "deadline_reason": deadline.reason}
+    if fault.took_effect and fault.error:  # the system that was judged was not whole
+        detail |= {"error": fault.error, "ended_early": fault.ended_early}
+        if not deploy:
+            text = f"{title} was not undone as planned: {fault.error_line}"
+            observation = Observation(FAILED_HEAL, fault.chosen or fault.target, text)
+    finding = Finding.from_message(NAME, UNKNOWN, gap).with_prefix(f"{title} ") if gap else None
+    return _Proof(finding, detail, observation, not_checked)
+
+
+def _not_checked(fault: FaultRecord, title: str, detail: dict[str, Any]) -> Iterator[str]:
+    if fault.took_effect and (unparsed := fault.figures.get(HTTP_UNPARSED_BYTES)):
+        yield f"{plural(int(unparsed), 'byte')} that passed {title}: they were not HTTP/1"
+    if fault.figures.get(HTTP_REPLACED) and fault.figures.get(HTTP_UNSAFE) == 0:
+        yield f"idempotency under {title}: it replaced only replies to GET, HEAD or OPTIONS"
+    if age_ms := detail.get("newest_write_age_ms"):
+        yield f"the loss of writes younger than {lasting(age_ms * 1_000_000)} in {title}: the users sent none"
+    if fault.figures.get(ALL_SYNCED):
+        yield f"a write in progress in {title}: all had been synced"
+    if detail.get("messages_at_risk") == 0:
+        yield f"the loss of messages in {title}: every queue was empty"
+
+
+def _gaps(case: Case, proofs: list[_Proof]) -> Iterator[Finding]:
+    """Yield why single faults, or all together, prove too little."""
+    info, of_faults = case.info, [proof.gap for proof in proofs if proof.gap]
+    yield from of_faults
+    if not of_faults and _only_empty_queues_were_hit(case, [proof.detail for proof in proofs]):
+        text = "every queue was empty at each kill, so no message was at risk"
+        yield Finding.from_message(NAME, UNKNOWN, Message(text, "send more than is received"))
+    injected = sum(not fault.is_mark for fault in case.faults)
+    if not info.interrupted and injected < (info.planned_faults or 0):
+        step = "raise the run time, or leave it out"
+        if info.load.ended_by_schedules:
+            step = "inject the faults earlier, or give the load more iterations or longer stages"
+        yield Finding.of(NAME, UNKNOWN, f"only {injected} of {info.planned_faults} planned faults were injected", step)
 
 
 def _summary_of(gaps: list[Finding], faults: list[FaultRecord], observed: list[Observation]) -> Finding:
@@ -211,24 +259,30 @@ def _judge(case: Case, fault: FaultRecord) -> tuple[Message | None, dict[str, An
         never_works = case.latency is not None and fails_without_faults(case.latency, due_ns // NS_PER_S)
         return Message(text, SEE_REQUESTS) if never_works else Message(text), detail
     if fault.ends_nodes and _hits_recorded_users(case, fault):
-        within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
-        at_risk, read_back = _writes_at_risk(case, fault, within_ms)
-        is_pace_allowed = case.required("writes_before_kill", 0) < 1  # a stated number keeps its window
-        if not at_risk and is_pace_allowed and (age_ms := _pause_before_ms(case, fault)):
-            detail["newest_write_age_ms"] = age_ms
-            at_risk, read_back = _writes_at_risk(case, fault, age_ms)
-        detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
-        if messages := case.events.others.get(_QUEUE):
-            detail["messages_at_risk"] = queued_at(messages, moment_of(fault))
-        needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)
-        if at_risk < needed:
-            seen = f"{at_risk} writes were" if at_risk else "no write was"
-            why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
-            return Message(why), detail
-        if read_back < at_risk:
-            text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
-            return Message(text, "see in the server's log why the final reads failed", details=text), detail
+        return _lack_of_writes(case, fault, detail), detail
     return None, detail
+
+
+def _lack_of_writes(case: Case, fault: FaultRecord, detail: dict[str, Any]) -> Message | None:
+    """Return why a kill could not have shown a loss, if so, and add what was at risk to `detail`."""
+    within_ms = AT_RISK_MS if _is_timed_by_users_commits(case, fault) else LOAD_BEFORE_S * 1000
+    at_risk, read_back = _writes_at_risk(case, fault, within_ms)
+    is_pace_allowed = case.required("writes_before_kill", 0) < 1  # a stated number keeps its window
+    if not at_risk and is_pace_allowed and (age_ms := _pause_before_ms(case, fault)):
+        detail["newest_write_age_ms"] = age_ms
+        at_risk, read_back = _writes_at_risk(case, fault, age_ms)
+    detail["writes_at_risk"], detail["writes_at_risk_read_back"] = at_risk, read_back
+    if messages := case.events.others.get(_QUEUE):
+        detail["messages_at_risk"] = queued_at(messages, moment_of(fault))
+    needed = case.required("writes_before_kill", MIN_WRITES_AT_RISK)
+    if at_risk < needed:
+        seen = f"{at_risk} writes were" if at_risk else "no write was"
+        why = f"had too little load: {seen} acknowledged in the {within_ms} ms before it ({needed:g} needed)"
+        return Message(why)
+    if read_back < at_risk:
+        text = f"put {at_risk} writes at risk, but the keys of {at_risk - read_back} were not read afterwards"
+        return Message(text, "see in the server's log why the final reads failed", details=text)
+    return None
 
 
 def _due_ns(fault: FaultRecord) -> int:

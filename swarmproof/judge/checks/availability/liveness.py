@@ -157,71 +157,103 @@ def _with_dependence(case: Case, result: Assessment) -> Assessment:
 
 def _assess_faults(case: Case, impacts: Sequence[Impact]) -> Assessment:
     """Check that every request name, and the users' writes, recovered from each fault."""
-    accounting, latency, last = Accounting(case), case.outages.requests.latency, impacts[-1]
+    latency, last = case.outages.requests.latency, impacts[-1]
     by_name: dict[str, list[Outage]] = defaultdict(list)
     for impact in impacts:
         for name, outage in impact.outages.items():
             by_name[name].append(outage)
     worst = {name: _worst(outages) for name, outages in by_name.items()}
     working, untimed = _working_names(latency, last, worst)
-
-    observations = sorted(of_impacts(case), key=lambda found: found.kind == LATE_RECOVERY)
-    unrecovered = [found for found in observations if found.kind in DECISIVE]
-    if decisive := {found.subject for found in unrecovered if not accounting.explanation(found)}:
-        of_requests = _failed_recovery(case, decisive)
-    elif tolerated := sorted({found.subject for found in unrecovered}):
-        of_requests = Finding.of(NAME, VALID, f"{_named(tolerated)} did not recover, which is tolerated")
-    else:
-        of_requests, doubts = _shown_recovery(case, latency, working, has_names=bool(by_name))
-        observations += [*_deadlines_without_load(case), *doubts]
-    observations += missing_reconnections(case)
-
-    findings, unserved = [of_requests], list(unserved_users(case))
-    observations += unserved
-    writes = recovery_of_writes(case, last.bound_s)
-    if writes and writes.finding.effect == VALID and not by_name:  # the client reports no requests
-        findings = [writes.finding]
-    elif writes and writes.finding.effect in FAILING and writes.finding.rank <= of_requests.rank:
-        observations.append(_observation_of(writes.finding))
-        is_milder = writes.finding.kind == LATE_RECOVERY and of_requests.effect == INVALID
-        if not (is_milder or accounting.explanation(observations[-1])):
-            findings.append(writes.finding)
-
-    of_ledgers = list(_unrecovered_ledgers(case, latency)) if all(found.effect == VALID for found in findings) else []
-    observations += map(_observation_of, of_ledgers)
-    of_ledgers = [found for found in of_ledgers if not accounting.explanation(_observation_of(found))]
-    if not decisive and (first := next((found for found in unserved if not accounting.explanation(found)), None)):
-        findings.append(Finding.of(first.kind, UNKNOWN, first.text, first.next_step, subject=first.subject))
-    slowdowns = list(slowdown_findings(case))
-    observations += map(_observation_of, slowdowns)
-    slow = next((found for found in slowdowns if not accounting.explanation(_observation_of(found))), None)
-    if slow:
-        is_down = any(impact.unrecovered for impact in impacts)
-        findings.insert(0 if is_down else len(findings), slow)
-    elif slowdowns and not unrecovered:
-        names = _named([found.subject for found in slowdowns])
-        findings.append(Finding.of(NAME, VALID, f"{names} stayed slow, which is tolerated"))
-    # Of equally bad findings, the later one is more specific. The observations report the others.
-    headline = min(reversed([*findings, *of_ledgers]), key=lambda found: found.rank)
-
-    requests = [_row(name, outages, slowdowns) for name, outages in sorted(by_name.items())]
-    brief = longest_outage(impacts, requests) if requests else of_requests.full_text
-    if (writes or of_ledgers) and headline.effect != VALID and not decisive:
-        brief = headline.full_text
-    if headline is slow:
-        brief = headline.sentence
-    evidence = {"bound_s": last.bound_s, "requests": requests, **(writes.evidence if writes else {})}
-    if of_ledgers:
-        evidence["unrecovered_ledgers"] = [found.subject for found in of_ledgers]
+    found = _Findings(case, working, has_names=bool(by_name))
+    requests = [_row(name, outages, found.slowdowns) for name, outages in sorted(by_name.items())]
+    evidence = {"bound_s": last.bound_s, "requests": requests, **(found.writes.evidence if found.writes else {})}
+    if found.of_ledgers:
+        evidence["unrecovered_ledgers"] = [finding.subject for finding in found.of_ledgers]
     return Assessment(
         NAME,
-        [headline],
+        [found.headline],
         evidence,
-        brief=brief,
-        examined=_examined(case, latency, writes),
+        brief=found.brief(requests),
+        examined=_examined(case, latency, found.writes),
         not_checked=tuple(_not_checked(case, latency, worst, untimed)),
-        observations=tuple(observations),
+        observations=tuple(found.observations),
     )
+
+
+class _Findings:
+    """What the request names, writes, ledgers, users and response times show about the recovery from the faults."""
+
+    def __init__(self, case: Case, working: Sequence[str], *, has_names: bool) -> None:
+        self._case, self._accounting = case, Accounting(case)
+        self.observations = sorted(of_impacts(case), key=lambda found: found.kind == LATE_RECOVERY)
+        self._unrecovered = [found for found in self.observations if found.kind in DECISIVE]
+        #: The names that did not recover, and were expected to.
+        self._decisive = {found.subject for found in self._unrecovered if not self._accounting.explanation(found)}
+        self._of_names = self._judge_names(working, has_names=has_names)
+        #: The candidates for the headline.
+        self._findings = [self._of_names]
+        unserved = list(unserved_users(case))
+        self.observations += [*missing_reconnections(case), *unserved]
+        self.writes = recovery_of_writes(case, case.impacts[-1].bound_s)
+        if self.writes:
+            self._add_writes(self.writes.finding, has_names=has_names)
+        self.of_ledgers = self._judge_ledgers()
+        if not self._decisive:
+            self._add_unserved(unserved)
+        self.slowdowns = list(slowdown_findings(case))
+        self._slow = next(iter(self._observe(self.slowdowns)), None)
+        self._add_slowness()
+        # Of equally bad findings, the later one is more specific. The observations report the others.
+        self.headline = min(reversed([*self._findings, *self.of_ledgers]), key=lambda found: found.rank)
+
+    def brief(self, requests: Sequence[dict[str, Any]]) -> str:
+        """Return the line of the check, given the rows of the request names."""
+        if self.headline is self._slow:
+            return self.headline.sentence
+        if (self.writes or self.of_ledgers) and self.headline.effect != VALID and not self._decisive:
+            return self.headline.full_text
+        return longest_outage(self._case.impacts, requests) if requests else self._of_names.full_text
+
+    def _observe(self, findings: Sequence[Finding]) -> list[Finding]:
+        """Add these to the observations, and return those that nothing explains."""
+        self.observations += map(_observation_of, findings)
+        return [found for found in findings if not self._accounting.explanation(_observation_of(found))]
+
+    def _judge_names(self, working: Sequence[str], *, has_names: bool) -> Finding:
+        case = self._case
+        if self._decisive:
+            return _failed_recovery(case, self._decisive)
+        if tolerated := sorted({found.subject for found in self._unrecovered}):
+            return Finding.of(NAME, VALID, f"{_named(tolerated)} did not recover, which is tolerated")
+        finding, doubts = _shown_recovery(case, case.outages.requests.latency, working, has_names=has_names)
+        self.observations += [*_deadlines_without_load(case), *doubts]
+        return finding
+
+    def _add_writes(self, finding: Finding, *, has_names: bool) -> None:
+        if finding.effect == VALID and not has_names:  # the client reports no requests
+            self._findings = [finding]
+        elif finding.effect in FAILING and finding.rank <= self._of_names.rank:
+            unexplained = self._observe([finding])
+            is_milder = finding.kind == LATE_RECOVERY and self._of_names.effect == INVALID
+            if not is_milder:
+                self._findings += unexplained
+
+    def _judge_ledgers(self) -> list[Finding]:
+        if any(found.effect != VALID for found in self._findings):
+            return []
+        return self._observe(list(_unrecovered_ledgers(self._case, self._case.outages.requests.latency)))
+
+    def _add_unserved(self, unserved: Sequence[Observation]) -> None:
+        if first := next((found for found in unserved if not self._accounting.explanation(found)), None):
+            self._findings.append(Finding.of(first.kind, UNKNOWN, first.text, first.next_step, subject=first.subject))
+
+    def _add_slowness(self) -> None:
+        if self._slow:
+            is_down = any(impact.unrecovered for impact in self._case.impacts)
+            self._findings.insert(0 if is_down else len(self._findings), self._slow)
+        elif self.slowdowns and not self._unrecovered:
+            names = _named([found.subject for found in self.slowdowns])
+            self._findings.append(Finding.of(NAME, VALID, f"{names} stayed slow, which is tolerated"))
 
 
 def _working_names(latency: LatencyStore, last: Impact, outages: dict[str, Outage]) -> tuple[list[str], list[str]]:

@@ -1,8 +1,8 @@
 """The `recovery` time of a run, and what leaves it in doubt."""
 
 import math
-from collections.abc import Callable, Collection, Iterator
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import NamedTuple, Self
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import to_ns
@@ -24,7 +24,7 @@ from swarmproof.judge.outages.affected import Clients
 from swarmproof.judge.outages.availability import HANGS_S
 from swarmproof.judge.outages.detection import RELAPSE_S
 from swarmproof.judge.outages.message_ages import names_with_ages
-from swarmproof.judge.outages.periods import FAILED, SILENT
+from swarmproof.judge.outages.periods import FAILED, SILENT, Incident
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.judge.outages.recovery import PRECISE_S, FaultRecovery
 from swarmproof.judge.outages.recovery_times import attributed, recovery_from
@@ -75,35 +75,67 @@ def recovery_of(case: Case) -> Recovery:
     """Return the longest time that any request name needed after a fault, or that an unplanned outage lasted."""
     impacts, latency = case.impacts, case.outages.requests.latency
     if impacts and only_holds(latency):
-        back_s = max((found.after_s or math.inf for found in reconnections(case)), default=math.inf)
-        if back_s == math.inf:
-            return Recovery(None, " was not measured", 0.0)
-        return Recovery(round(back_s, 4), " (at most, until the users were connected again)", 0.0)
+        return _until_reconnected(case)
     outages = [one for one in case.unplanned_outages if not one.is_doubtful]
     has_worked = latency.outcomes()[0] > 0
     misses_faults = not impacts and bool(case.faults or case.info.planned_faults or case.info.stored_plan.fault)
     if not has_worked or (misses_faults and not outages):
         return Recovery(None, " was not measured")
-    least_s = max([0.0, *(impact.recovery_at_least_s for impact in impacts), *(one.at_least_s for one in outages)])
-    of_users = [bounds_s for impact in case.outages.disruptions for bounds_s in impact.user_bounds_s.values()]
-    least_s = max([least_s, *(user_s for user_s, _ in of_users)])
-    if unserved := next(filter(None, map(never_served, case.outages.disruptions)), ""):
-        return Recovery(None, f": {unserved}", least_s)
-    unrecovered = [name for impact in impacts for name in impact.unrecovered]
-    if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
-        return Recovery(None, f": {in_words(unrecovered[0])} had not recovered when the load ended", least_s)
-    if slow := [name for impact in impacts for name in impact.still_slow]:
-        return Recovery(None, f": {in_words(slow[0])} was still slow when the load ended", least_s)
-    bounds_s = (recovery_from(impact).after_s for impact in impacts)
-    planned_s = max((math.inf if bound_s is None else bound_s for bound_s in bounds_s), default=0.0)
-    most_s = max([planned_s, *(one.length_s for one in outages), *(user_s for _, user_s in of_users)])
-    if most_s == math.inf:
-        return Recovery(None, " was not measured", least_s)
-    if not (impacts or outages or of_users):
+    bounds = _Bounds.of(case, outages)
+    if unended := _unended(case, outages):
+        return Recovery(None, f": {unended}", bounds.least_s)
+    if bounds.most_s == math.inf:
+        return Recovery(None, " was not measured", bounds.least_s)
+    if not (impacts or outages or bounds.has_users):
         return Recovery(0.0, " (no fault, and no outage was found; one under a second can go unnoticed)", 0.0)
-    remarks = ["an unplanned outage"] * any(one.length_s > planned_s for one in outages)
-    remarks += [f"at most; at least {least_s:.2f} s"] * (most_s - least_s > PRECISE_S)
-    return Recovery(round(most_s, 4), f" ({', '.join(remarks)})" if remarks else "", min(least_s, round(most_s, 4)))
+    most_s = round(bounds.most_s, 4)
+    return Recovery(most_s, bounds.remark, min(bounds.least_s, most_s))
+
+
+class _Bounds(NamedTuple):
+    """The longest recovery time by the faults, the unplanned outages and the single users."""
+
+    least_s: float
+    #: Infinite if a fault has no recovery time.
+    most_s: float
+    has_users: bool
+    #: Whether an unplanned outage was longer than the recovery from any fault.
+    is_unplanned: bool
+
+    @classmethod
+    def of(cls, case: Case, outages: Sequence[Incident]) -> Self:
+        of_users = [bounds_s for impact in case.outages.disruptions for bounds_s in impact.user_bounds_s.values()]
+        of_outages = [(outage.at_least_s, outage.length_s) for outage in outages]
+        after_s = (recovery_from(impact).after_s for impact in case.impacts)
+        planned_s = max((math.inf if bound_s is None else bound_s for bound_s in after_s), default=0.0)
+        of_faults = max([0.0, *(impact.recovery_at_least_s for impact in case.impacts)]), planned_s
+        least_s, most_s = map(max, zip(of_faults, *of_outages, *of_users, strict=True))
+        return cls(least_s, most_s, bool(of_users), any(outage.length_s > planned_s for outage in outages))
+
+    @property
+    def remark(self) -> str:
+        remarks = ["an unplanned outage"] * self.is_unplanned
+        remarks += [f"at most; at least {self.least_s:.2f} s"] * (self.most_s - self.least_s > PRECISE_S)
+        return f" ({', '.join(remarks)})" if remarks else ""
+
+
+def _until_reconnected(case: Case) -> Recovery:
+    back_s = max((found.after_s or math.inf for found in reconnections(case)), default=math.inf)
+    if back_s == math.inf:
+        return Recovery(None, " was not measured", 0.0)
+    return Recovery(round(back_s, 4), " (at most, until the users were connected again)", 0.0)
+
+
+def _unended(case: Case, outages: Sequence[Incident]) -> str:
+    """Return a clause about what had not recovered when the load ended; "" if everything had."""
+    if unserved := next(filter(None, map(never_served, case.outages.disruptions)), ""):
+        return unserved
+    unrecovered = [name for impact in case.impacts for name in impact.unrecovered]
+    if unrecovered := unrecovered or [one.name for one in outages if not one.has_ended]:
+        return f"{in_words(unrecovered[0])} had not recovered when the load ended"
+    if slow := [name for impact in case.impacts for name in impact.still_slow]:
+        return f"{in_words(slow[0])} was still slow when the load ended"
+    return ""
 
 
 def stall_in_recovery(case: Case) -> Message | None:
@@ -151,19 +183,21 @@ def doubts_of(case: Case, settled: Collection[str | None]) -> Iterator[tuple[flo
     if shortage := case.outages.closing.shortage:
         yield math.inf, Message(shortage, how_to_decide(case))
     for incident in case.outages.beside_faults:
-        name, is_expected = incident.name, incident.name in settled
+        is_expected = incident.name in settled
         is_uncertain = incident.is_suspicion or incident.is_doubtful  # the others are part of `recovery_of`
-        if not is_uncertain or (is_expected and incident.symptom != SILENT):
-            continue
-        text = describe_incident(case, incident)
-        if not incident.has_ended and incident.symptom in (FAILED, SILENT):
-            yield math.inf, Message(f"{text}, and too few later requests show a recovery")
-            continue
-        from_s, to_s = (max(case.seconds(to_ns(at_s)), 0) for at_s in (incident.begin_s, incident.end_s))
-        text += f" for up to {incident.length_s:.0f} s (from {from_s:.0f} s), which may have been an outage"
-        step = "" if is_expected else f"if it is expected, add {tolerate_options('outages', [name])}"
-        if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
-            step = f'if the users are only slow to start, set warm_up = "{rounded_up(1.25 * to_s)}s" under [load]'
-        elif incident.is_suspicion and latency.evidence.stalls.long(incident.begin_s, incident.end_s):
-            text, step = f"{text} or a stall of the load generator", REPEAT_WITHOUT_STALLS
-        yield math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)
+        if is_uncertain and (not is_expected or incident.symptom == SILENT):
+            yield _doubt_of(case, incident, is_expected=is_expected)
+
+
+def _doubt_of(case: Case, incident: Incident, *, is_expected: bool) -> tuple[float, Message]:
+    text, stalls = describe_incident(case, incident), case.outages.requests.latency.evidence.stalls
+    if not incident.has_ended and incident.symptom in (FAILED, SILENT):
+        return math.inf, Message(f"{text}, and too few later requests show a recovery")
+    from_s, to_s = (max(case.seconds(to_ns(at_s)), 0) for at_s in (incident.begin_s, incident.end_s))
+    text += f" for up to {incident.length_s:.0f} s (from {from_s:.0f} s), which may have been an outage"
+    step = "" if is_expected else f"if it is expected, add {tolerate_options('outages', [incident.name])}"
+    if incident.is_cold_start and incident.has_ended and from_s < RELAPSE_S:
+        step = f'if the users are only slow to start, set warm_up = "{rounded_up(1.25 * to_s)}s" under [load]'
+    elif incident.is_suspicion and stalls.long(incident.begin_s, incident.end_s):
+        text, step = f"{text} or a stall of the load generator", REPEAT_WITHOUT_STALLS
+    return math.inf if incident.is_doubtful and not is_expected else incident.length_s, Message(text, step)

@@ -7,7 +7,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, replace
 from itertools import pairwise
-from typing import Final
+from typing import Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
@@ -138,31 +138,56 @@ def _with_deadline(
     if observation.kind in _WITHOUT_DEADLINE:
         return observation
     to_ns = load_end_ns if observation.kind == EXIT else min(observation.to_ns or from_ns, load_end_ns)
-    within_s, windows = case.recovery_bound_s, accounting.windows_for(observation.subject)
-    # What was broken before a fault is not that fault's doing.
-    missed = [end for begin, end, _ in windows if begin <= from_ns <= end < to_ns]
-    if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:
-        missed.append(windows[-1][1])  # a probe at the end cannot tell since when
-    is_lasting = observation.kind in (UNHEALTHY, UNHEALTHY_AT_END) and to_ns - from_ns > within_s * NS_PER_S
+    windows = accounting.windows_for(observation.subject)
     is_in_fault = any(begin <= from_ns <= end for begin, end, _ in windows)
-    if missed:
-        deadlines = ((fault, case.deadlines[FaultPeriod.of(fault)]) for fault in case.faults if fault.took_effect)
-        fault, deadline = next(entry for entry in deadlines if entry[1].at_ns == missed[0])
-        since_ns, since, within_s = deadline.healed_ns, end_of(fault), deadline.within_s
-    elif is_lasting and not is_in_fault:
-        since_ns, since = from_ns, "it became unhealthy"
-    elif is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
+    if missed := _missed_deadline(case, observation, (from_ns, to_ns), windows, is_in_fault=is_in_fault):
+        return _as_violation(observation, missed, _recovered_ns(case, accounting, observation, found), load_end_ns)
+    if is_in_fault and observation.kind in (EXIT, UNHEALTHY_AT_END):
         return _BeforeDeadline.of(observation)
-    elif observation.kind == RESTART and not is_in_fault:
+    if observation.kind == RESTART and not is_in_fault:
         step = f"see in its log why it exited, or add {tolerate_options('restarts', [observation.subject])}"
         message = Message(f"{observation.text} outside the faults", step)
         return replace(
             observation, text=message.sentence, next_step=observation.next_step or step, details=message.text
         )
-    else:
-        return observation
-    back_ns = min(_recovered_ns(case, accounting, observation, found), load_end_ns)
-    after_s = (back_ns - since_ns) / NS_PER_S
+    return observation
+
+
+class _Missed(NamedTuple):
+    """A deadline that a service missed, and the event from which it counts."""
+
+    since_ns: float
+    since: str
+    within_s: float
+
+
+def _missed_deadline(
+    case: Case,
+    observation: Observation,
+    period_ns: tuple[int, int],
+    windows: Sequence[tuple[float, float, str]],
+    *,
+    is_in_fault: bool,
+) -> _Missed | None:
+    """Return the first deadline within the period of a trouble. Each of the `windows` ends with that of a fault."""
+    from_ns, to_ns = period_ns
+    # What was broken before a fault is not that fault's doing.
+    missed = [end for begin, end, _ in windows if begin <= from_ns <= end < to_ns]
+    if observation.kind == UNHEALTHY_AT_END and windows and windows[-1][1] < to_ns:
+        missed.append(windows[-1][1])  # a probe at the end cannot tell since when
+    if missed:
+        deadlines = ((fault, case.deadlines[FaultPeriod.of(fault)]) for fault in case.faults if fault.took_effect)
+        fault, deadline = next(entry for entry in deadlines if entry[1].at_ns == missed[0])
+        return _Missed(deadline.healed_ns, end_of(fault), deadline.within_s)
+    within_s = case.recovery_bound_s
+    is_lasting = observation.kind in (UNHEALTHY, UNHEALTHY_AT_END) and to_ns - from_ns > within_s * NS_PER_S
+    return _Missed(from_ns, "it became unhealthy", within_s) if is_lasting and not is_in_fault else None
+
+
+def _as_violation(observation: Observation, missed: _Missed, back_ns: float, load_end_ns: int) -> Observation:
+    """Say that the service recovered late, at `back_ns`, or not during the load."""
+    since_ns, since, within_s = missed
+    after_s = (min(back_ns, load_end_ns) - since_ns) / NS_PER_S
     kind, what, step = UNRECOVERED, f"never recovered in the {after_s:.1f} s of load after {since}", ""
     if back_ns < load_end_ns:
         kind, what = LATE_SERVICE, f"recovered {after_s:.1f} s after {since}, past the deadline of {within_s:g} s"

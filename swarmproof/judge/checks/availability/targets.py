@@ -3,9 +3,9 @@
 Local processes are judged by their traffic, and pods by the addresses that the users connected to.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple, Self
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import Message
@@ -46,6 +46,14 @@ class _Coverage:
     def named(self, level: Reached) -> list[str]:
         return [name for name, found in self.targets.items() if found == level]
 
+    def mention_outside(self) -> None:
+        """Add the traffic that left the plan to the first gap, which it may explain, or else to `not_checked`."""
+        if self.gaps and (self.elsewhere or self.outside_calls):
+            of_users = [f"the users connected to {_addresses(self.elsewhere)}"] if self.elsewhere else []
+            self.gaps[0] += f": {name_some(of_users + self.outside_calls)}, outside the plan"
+        elif self.elsewhere:
+            self.not_checked.append(f"what the users sent to {_addresses(self.elsewhere)}, outside the plan")
+
 
 def assess(case: Case) -> Assessment | None:
     """Return None if nothing was observed, or if other checks report that there was no whole load."""
@@ -56,11 +64,7 @@ def assess(case: Case) -> Assessment | None:
         _examine_processes(case, case.latency, Reach(case, case.traffic), found)
     if pods := [target for target in info.targets if target.entrances is not None]:
         _examine_pods(case, case.latency, pods, found)
-    if found.gaps and (found.elsewhere or found.outside_calls):
-        of_users = [f"the users connected to {_addresses(found.elsewhere)}"] if found.elsewhere else []
-        found.gaps[0] += f": {name_some(of_users + found.outside_calls)}, outside the plan"
-    elif found.elsewhere:
-        found.not_checked.append(f"what the users sent to {_addresses(found.elsewhere)}, outside the plan")
+    found.mention_outside()
     next_step = "" if found.gaps else "send the load to a Service that spreads it over only this workload's pods"
     balanced = {name: why for name, why in shared.items() if why}
     for doubt in dict.fromkeys(idle_pods.doubts(info.targets, case.impacts, info.load.all_users, balanced)):
@@ -105,48 +109,71 @@ def _examine_processes(case: Case, latency: LatencyStore, reach: Reach, found: _
     for member in members:
         levels[member.target] = max(levels.get(member.target, Reached.NO), reach.reached[member.name])
     listening = {member.target for member in members if member.addresses}
-    hit = sorted({member.target for member in members if member.name in case.hit_members})
     missed = [name for name in found.named(Reached.NO) if name in listening]
-    # A container's published ports may have other numbers for the users than the plan knows.
-    knows_addresses = not any(NOT_LOCAL in member.hidden for member in members)
-    found.elsewhere = reach.elsewhere if knows_addresses else []
+    if _knows_addresses(reach):
+        _add_other_destinations(case, reach, found)
+    found.outside_calls = [f"{flow.caller} sent data to {flow.address}" for flow in reach.outside_calls()]
+    needed = _add_gaps(case, latency, reach, missed, found)
+    found.not_checked += [f"{name}: it received none of the load" for name in missed if name not in needed]
+    found.not_checked += _unproven_members(case, reach, levels, listening)
+    levels |= {name: Reached.PERHAPS for name in found.named(Reached.NO) if name not in listening}
+
+
+def _knows_addresses(reach: Reach) -> bool:
+    """A container's published ports may have other numbers for the users than the plan knows."""
+    return not any(NOT_LOCAL in member.hidden for member in reach.members.values())
+
+
+def _add_other_destinations(case: Case, reach: Reach, found: _Coverage) -> None:
+    found.elsewhere = reach.elsewhere
     exited = {observation.subject for observation in case.observations if observation.kind == EXIT}
-    dead = [member.name for member in members if member.name in exited and not member.addresses]
+    dead = [member.name for member in reach.members.values() if member.name in exited and not member.addresses]
     if dead and (local := list(filter(reach.is_local, found.elsewhere))):
         found.elsewhere = [address for address in found.elsewhere if address not in local]
         why = "it exited before it was seen to listen"
         found.not_checked.append(f"whether {_addresses(local)} belongs to {name_some(dead)}: {why}")
-    found.outside_calls = [f"{flow.caller} sent data to {flow.address}" for flow in reach.outside_calls()]
 
+
+def _add_gaps(case: Case, latency: LatencyStore, reach: Reach, missed: Sequence[str], found: _Coverage) -> list[str]:
+    """Add why the load may have gone elsewhere. Return those of the `missed` targets that a gap names."""
+    members, levels = reach.members.values(), found.targets
+    hit = sorted({member.target for member in members if member.name in case.hit_members})
     if needed := [name for name in missed if name in hit or not any(levels.values())]:
         found.gaps.append(f"{', '.join(needed)} received none of the load")
-    elif knows_addresses and (server := _killed_unnoticed(case, reach)):
+        return needed
+    if not _knows_addresses(reach):
+        return []
+    if server := _killed_unnoticed(case, reach):
         found.gaps.append(
             f"no request noticed that {server} was down, and {reach.unobserved}, so the load may have gone elsewhere"
         )
-    elif knows_addresses and listening and not reach.unobserved:
+    elif not reach.unobserved and any(member.addresses for member in members):
         strayed = (name for name in hit if reach.got_only_strays(name, latency.outcomes()[OK]))
         found.gaps += [f"{name} received almost none of the load" for name in strayed]
         found.gaps += _writes_elsewhere(latency, reach.leads_to_member)
         if latency.evidence.acknowledged_by and (needed := _unconnected(case.info.targets, levels, missed)):
             doubt = "and no loaded target refers to it, so the checked writes may have gone to another server"
             found.gaps.append(f"{', '.join(needed)} received none of the load, {doubt}")
+    return needed
 
-    found.not_checked += [f"{name}: it received none of the load" for name in missed if name not in needed]
-    for member in members:
+
+def _unproven_members(
+    case: Case, reach: Reach, levels: Mapping[str, Reached], listening: Collection[str]
+) -> Iterator[str]:
+    """Yield what is not known about the members whose load matters. A target that had none is reported as a whole."""
+    for member in reach.members.values():
         level, is_loaded = reach.reached[member.name], levels[member.target] == Reached.YES
-        matters = member.name in case.hit_members or (member.addresses and not found.named(Reached.YES))
+        matters = member.name in case.hit_members or (member.addresses and Reached.YES not in levels.values())
         is_worker = listening and member.target not in listening and not is_loaded
-        if not matters or is_worker or level == Reached.YES or member.target in missed:
+        is_missed = member.target in listening and levels[member.target] == Reached.NO
+        if not matters or is_worker or level == Reached.YES or is_missed:
             continue
         if is_loaded and level == Reached.NO:
-            found.not_checked.append(f"{member.name} under load: only other instances of {member.target} had any")
+            yield f"{member.name} under load: only other instances of {member.target} had any"
         else:
             reasons = [reach.unobserved, *map(_WHY_HIDDEN.get, member.hidden), "" if listening else "it has no port"]
             why = next(filter(None, reasons), "its traffic could not be told from idle traffic")
-            name = member.name if is_loaded else member.target
-            found.not_checked.append(f"whether {name} received any of the load: {why}")
-    levels |= {name: Reached.PERHAPS for name in found.named(Reached.NO) if name not in listening}
+            yield f"whether {member.name if is_loaded else member.target} received any of the load: {why}"
 
 
 def _killed_unnoticed(case: Case, reach: Reach) -> str:
@@ -173,27 +200,57 @@ def _unconnected(described: Sequence[TargetInfo], levels: Mapping[str, Reached],
     return [name for name in missed if name not in connected]
 
 
+class _Workloads(NamedTuple):
+    """What is known about the way of the load to the plan's workloads."""
+
+    #: The users' destinations.
+    used: list[str]
+    #: The workloads that one of those leads to, and that a fault hit.
+    entered: list[str]
+    hit: set[str]
+    #: See `shared_targets`.
+    shared: dict[str, str]
+    #: The plan's targets that are no workloads.
+    others: list[TargetInfo]
+
+    @classmethod
+    def of(cls, case: Case, pods: Sequence[TargetInfo]) -> Self:
+        used = [address for address, _ in case.destinations.most_common()]
+        return cls(
+            used,
+            entered=[target.name for target in pods if any(_leads_to([target], address) for address in used)],
+            hit={target.name for target in pods if any(member.name in case.hit_members for member in target.members)},
+            shared=shared_targets(case),
+            others=[target for target in case.info.targets if target.members and target.entrances is None],
+        )
+
+    def lack_load(self, names: Sequence[str], owners: Sequence[str]) -> bool:
+        """Whether the workloads of one namespace needed load, and had none. An entrance of one serves all."""
+        called = {name for target in self.others for name in target.depends_on}
+        is_missed = self.used and set(self.entered).isdisjoint(names) and called.isdisjoint([*names, *owners])
+        return bool(is_missed and (self.hit.intersection(names) or not (self.others or self.entered)))
+
+    def doubt_about(self, name: str) -> str:
+        """Return why it is not known whether a workload had load; "" if it is, or if that does not matter."""
+        if name in self.shared:
+            return self.shared[name] or "the users' address also leads to other workloads"
+        if not self.used:
+            return "the users' connections could not be observed"
+        return "calls between services are not observed" if name in self.hit and name not in self.entered else ""
+
+
 def _examine_pods(case: Case, latency: LatencyStore, pods: Sequence[TargetInfo], found: _Coverage) -> None:
-    """The workloads of a namespace call each other, so an entrance of one serves all."""
-    used, shared = [address for address, _ in case.destinations.most_common()], shared_targets(case)
-    hit = {target.name for target in pods if any(member.name in case.hit_members for member in target.members)}
-    entered = [target.name for target in pods if any(_leads_to([target], address) for address in used)]
-    found.targets |= {name: Reached.PERHAPS if name in shared else Reached.YES for name in entered}
-    others = [target for target in case.info.targets if target.members and target.entrances is None]
-    called = {name for target in others for name in target.depends_on}
-    why = "calls between services are not observed" if used else "the users' connections could not be observed"
+    workloads = _Workloads.of(case, pods)
+    found.targets |= {name: Reached.PERHAPS if name in workloads.shared else Reached.YES for name in workloads.entered}
     for owners in dict.fromkeys(tuple(target.depends_on) for target in pods):
         names = [target.name for target in pods if tuple(target.depends_on) == owners]
-        is_missed = used and set(entered).isdisjoint(names) and called.isdisjoint([*names, *owners])
-        if is_missed and (hit.intersection(names) or not (others or entered)):
+        if workloads.lack_load(names, owners):
             found.gaps.append(f"{', '.join(names)} received none of the load")
-            continue
-        for name in names:
-            if name in shared or (name in hit and name not in entered) or not used:
-                because = shared.get(name, why) or "the users' address also leads to other workloads"
-                found.not_checked.append(f"whether {name} received any of the load: {because}")
-    if not others:
-        found.elsewhere = [address for address in used if not _leads_to(pods, address)]
+        else:
+            doubts = ((name, workloads.doubt_about(name)) for name in names)
+            found.not_checked += [f"whether {name} received any of the load: {why}" for name, why in doubts if why]
+    if not workloads.others:
+        found.elsewhere = [address for address in workloads.used if not _leads_to(pods, address)]
         found.gaps += _writes_elsewhere(latency, lambda server, *_: _leads_to(pods, server))
 
 
