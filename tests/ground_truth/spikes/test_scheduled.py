@@ -9,6 +9,7 @@ from swarmproof.judge.checks.load.dropped import drops_in_outages
 from swarmproof.judge.checks.load.schedules import why_throttled
 from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.observations.accounting import Accounting
+from swarmproof.judge.outages.decision.spike_stages import has_stray_failures
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS
 from swarmproof.records.run.faults import DELIVERED
 from swarmproof.report.topics.lowered_load import lowest_share_sent
@@ -170,7 +171,7 @@ def test_a_stray_failure_is_accepted_only_beside_successes(harm, verdict):
 )
 def test_stray_failures_are_one_or_two_among_many_requests(failed, end_s, is_stray):
     run = run_of("1 for 20s, 2 for 2s, 1", harms=(Harm(Effect.FAIL, 24.5, 24.5 + failed),), run_time_s=end_s)
-    assert run.case.outages._has_stray_failures(READ) == is_stray
+    assert has_stray_failures(READ, run.case.impacts, run.case.outages.requests) == is_stray
 
 
 def test_neither_late_replies_nor_logins_are_a_baseline():
