@@ -2,7 +2,7 @@
 
     python -m scripts.reference          # a test compares the page with this output
 
-A plan key is described by the docstring below its field. The same command writes the page of `catalogue`.
+A plan key is described by the docstring below its field. The same command writes the pages of `catalogue` and `doubts`.
 """
 
 import ast
@@ -21,7 +21,7 @@ from pydantic import BaseModel
 from pydantic_core import PydanticUndefined
 
 import swarmproof
-from scripts import catalogue
+from scripts import catalogue, doubts
 from swarmproof.commands.cli import app
 from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
@@ -166,8 +166,8 @@ Entries = dict[str, list[Option]]
 
 
 def main() -> None:
-    """Write the page, and the catalogue of findings."""
-    for path, text in ((PAGE, page()), (catalogue.PAGE, catalogue.page())):
+    """Write the page, the catalogue of findings and the table of doubts."""
+    for path, text in ((PAGE, page()), (catalogue.PAGE, catalogue.page()), (doubts.PAGE, doubts.page())):
         path.write_text(text, encoding="utf-8")
         print(f"wrote {path.relative_to(ROOT)}")
 

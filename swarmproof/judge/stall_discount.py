@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from swarmproof.core.intervals import joined
+from swarmproof.core.lookups import lookup
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.measurements import during
@@ -97,6 +98,7 @@ def backlog_seconds(store: LatencyStore, stall: Stall) -> Iterator[int]:
         yield (last := last + 1)
 
 
+@lookup
 def _mean_us(store: LatencyStore, at_s: int) -> float:
     times = store.histogram(None, start_s=at_s, end_s=at_s + 1)
     return times.sum_us / times.total if times.total else math.inf
@@ -115,9 +117,14 @@ def possible_timeouts(store: LatencyStore, name: str | None = None) -> Counter[i
     replies, blur = store.evidence.activity[ERROR_REPLIES], math.ceil(store.span().blur_s)
     for at_s in found:
         first, stop = at_s - blur, at_s + 1 + blur
-        failed = sum(sum(store.outcomes(operation, first, stop)[FAILED:CANCELLED]) for operation in store.operations())
+        failed = _failed_in(store, first, stop)
         found[at_s] = min(found[at_s], failed - sum(replies[second] for second in range(first, stop)))
     return +found
+
+
+@lookup
+def _failed_in(store: LatencyStore, first: int, stop: int) -> int:
+    return sum(sum(store.outcomes(operation, first, stop)[FAILED:CANCELLED]) for operation in store.operations())
 
 
 def _held(store: LatencyStore, name: str, burst: Burst, usual_s: float) -> int:

@@ -1,9 +1,11 @@
 """What the name in a limit's braces refers to: a request, or a metric or group. `compare --fail-if` uses it too."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable
 from difflib import get_close_matches
+from functools import cached_property
 from typing import Final
 
+from swarmproof.core.lookups import lookup
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.judge.limit_language.statistics import Statistic
@@ -22,38 +24,76 @@ def bare_name(wanted: str) -> str:
     return wanted.removeprefix(prefix).strip()
 
 
-def _matching(operations: Sequence[str], wanted: str) -> list[str]:
-    """Return the request with exactly this full name, or else those that have exactly this name after their method."""
-    if wanted in operations:
-        return [wanted]
-    found = [name for name in operations if name.partition(" ")[1:] == (" ", wanted)]
-    if not found and wanted.startswith(REQUEST_PREFIX):
-        return _matching(operations, bare_name(wanted))
-    return found
+class NameIndex:
+    """Some request names, by each way in which a limit may write them."""
+
+    def __init__(self, names: Iterable[str]) -> None:
+        self._names = dict.fromkeys(sorted(names))
+
+    def __contains__(self, name: object) -> bool:
+        return name in self._names
+
+    @cached_property
+    def _without_method(self) -> dict[str, list[str]]:
+        return _grouped((name.partition(" ")[2], name) for name in self._names if " " in name)
+
+    @cached_property
+    def _by_last_word(self) -> dict[str, list[str]]:
+        return _grouped((name.split()[-1], name) for name in self._names if name.strip())
+
+    def matching(self, wanted: str) -> list[str]:
+        """Return the request with exactly this full name, or else those that have it after their method."""
+        if wanted in self._names:
+            return [wanted]
+        found = self._without_method.get(wanted, [])
+        return self.matching(bare_name(wanted)) if not found and wanted.startswith(REQUEST_PREFIX) else found
+
+    def ending_with(self, wanted: str) -> list[str]:
+        """Return the requests whose last word is `wanted`, unless one has that whole name."""
+        if self.matching(wanted):
+            return []
+        words = {wanted, wanted.removeprefix(REQUEST_PREFIX).strip()}
+        return sorted(name for word in words for name in self._by_last_word.get(word, ()))
+
+    def find(self, wanted: str) -> str | None:
+        """By its full name, else by its name without the method, else by its last word. Only one may match."""
+        found = self.matching(wanted) or self.ending_with(wanted)
+        return found[0] if len(found) == 1 else None
+
+    def why_ambiguous(self, wanted: str) -> Message | None:
+        """Ask for the method if requests with several methods have this name; else return None."""
+        if len(found := self.matching(wanted)) < 2:
+            return None
+        choices = " or ".join(f"{{{name}}}" for name in found)
+        return Message(f"{bare_name(wanted)} was requested with several methods", f"write {choices}")
 
 
-def _ending_with(operations: Sequence[str], wanted: str) -> list[str]:
-    """Return the requests whose last word is `wanted`, unless one has that whole name."""
-    if _matching(operations, wanted):
-        return []
-    words = (wanted, wanted.removeprefix(REQUEST_PREFIX).strip())
-    return [name for name in operations if name.strip() and name.split()[-1] in words]
+def _grouped(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+    groups: dict[str, list[str]] = {}
+    for key, name in pairs:
+        groups.setdefault(key, []).append(name)
+    return groups
 
 
-def find_operation(operations: Sequence[str], wanted: str) -> str | None:
-    """By its full name, else by its name without the method, else by its last word. Only one may match."""
-    found = _matching(operations, wanted) or _ending_with(operations, wanted)
-    return found[0] if len(found) == 1 else None
+@lookup
+def names_of_load(store: LatencyStore) -> NameIndex:
+    return NameIndex(store.operations())
+
+
+@lookup
+def all_names(store: LatencyStore) -> NameIndex:
+    """Return the index of `request_names`."""
+    return NameIndex(request_names(store))
 
 
 def find_request(store: LatencyStore, wanted: str | None) -> str | None:
-    """As `find_operation`, for a name that may be that of a metric or group, which outranks a last word.
+    """As `NameIndex.find`, for a name that may be that of a metric or group, which outranks a last word.
 
     It may also be a listener's request. If it fits one of the load equally well, it means that one.
     """
     if not wanted or find_metric(store, wanted):
         return None
-    return find_operation(_candidates(store, wanted), wanted)
+    return _candidates(store, wanted).find(wanted)
 
 
 def request_names(store: LatencyStore) -> list[str]:
@@ -61,27 +101,28 @@ def request_names(store: LatencyStore) -> list[str]:
     return sorted({*store.operations(), *store.listeners.operations()})
 
 
-def _candidates(store: LatencyStore, wanted: str) -> list[str]:
-    names, of_load = request_names(store), store.operations()
-    found = _matching(names, wanted) or _ending_with(names, wanted)
-    return names if set(found).isdisjoint(of_load) else of_load
+def _candidates(store: LatencyStore, wanted: str) -> NameIndex:
+    names, of_load = all_names(store), names_of_load(store)
+    found = names.matching(wanted) or names.ending_with(wanted)
+    return of_load if any(name in of_load for name in found) else names
 
 
 def is_only_of_listeners(store: LatencyStore, wanted: str | None) -> bool:
     """Whether the name is that of a request which listeners sent, but no user."""
-    return find_request(store, wanted) not in (None, *store.operations())
+    request = find_request(store, wanted)
+    return request is not None and request not in names_of_load(store)
 
 
 def is_last_word(store: LatencyStore, wanted: str | None) -> bool:
     """Whether the name is no whole name in `store`, but the last word of some request."""
-    return bool(wanted and not find_metric(store, wanted) and _ending_with(request_names(store), wanted))
+    return bool(wanted and not find_metric(store, wanted) and all_names(store).ending_with(wanted))
 
 
 def name_note(store: LatencyStore, wanted: str | None) -> str:
     """Say in parentheses how a name was read, if it is the last word of a request; else return ""."""
     if wanted == "*" and (request := find_request(store, wanted)):
         return f" ({{*}} is read as the request {{{request}}}, and not as each name)"
-    found = _ending_with(_candidates(store, wanted), wanted) if wanted else []
+    found = _candidates(store, wanted).ending_with(wanted) if wanted else []
     if not found:
         return ""
     if info := find_metric(store, wanted):
@@ -112,20 +153,11 @@ def why_unmatched(store: LatencyStore, wanted: str) -> str:
     """Return why the name refers to no single request, group or metric in `store`; "" if it does."""
     if find_metric(store, wanted) or find_request(store, wanted):
         return ""
-    if ambiguity := why_ambiguous(request_names(store), wanted):
+    if ambiguity := all_names(store).why_ambiguous(wanted):
         return ambiguity.text
     closest = get_close_matches(wanted, request_names(store), cutoff=0)
     known = f"; the closest names: {', '.join(f'{{{name}}}' for name in closest)}" if closest else ""
     return f"nothing with this name was sent or measured{name_note(store, wanted) or known}"
-
-
-def why_ambiguous(operations: Sequence[str], wanted: str) -> Message | None:
-    """Ask for the method if requests with several methods have this name; else return None."""
-    found = _matching(operations, wanted)
-    choices = " or ".join(f"{{{name}}}" for name in found)
-    if len(found) < 2:
-        return None
-    return Message(f"{bare_name(wanted)} was requested with several methods", f"write {choices}")
 
 
 def why_merged(wanted: str | None) -> Message | None:
@@ -143,12 +175,12 @@ def find_metric(store: LatencyStore, wanted: str | None) -> MetricInfo | None:
     if wanted is None:
         return None
     info = store.metrics.get(bare_name(wanted) if wanted.startswith(METRIC_PREFIX) else wanted)
-    is_shadowed = info is not None and info.kind in BUILT_IN and len(_matching(store.operations(), wanted)) == 1
+    is_shadowed = info is not None and info.kind in BUILT_IN and len(names_of_load(store).matching(wanted)) == 1
     return None if is_shadowed else info
 
 
-def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float], bool]) -> str:
-    """Return why a group's `fail_ratio` is unknown: it would miss its limit if the hanging blocks failed; else ""."""
+def hanging_blocks_text(info: MetricInfo, values: Values, holds: Callable[[float], bool]) -> str:
+    """Describe the hanging blocks of a group, if its `fail_ratio` would miss its limit if they failed; else ""."""
     hung = info.hung()
     count = min(hung.count, values.unfinished)
     if not count or holds((values.failed + count) / (values.complete.count + values.failed + count)):
@@ -158,7 +190,7 @@ def why_hangs_may_fail(info: MetricInfo, values: Values, holds: Callable[[float]
 
 def why_unusable(store: LatencyStore, wanted: str, info: MetricInfo, statistic: Statistic) -> Message | None:
     """Return why this figure of the metric that `wanted` names cannot be evaluated, with a remedy; None if it can."""
-    requests = _matching(request_names(store), wanted)
+    requests = all_names(store).matching(wanted)
     if requests and info.kind not in BUILT_IN:
         return Message(
             f"{wanted} names both a {info.kind} and the request {requests[0]}",

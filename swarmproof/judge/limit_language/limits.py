@@ -253,17 +253,7 @@ def misfit(limit: Limit) -> str:
 
 def parse(left: str, right: str) -> Limit:
     """As `read_limit`, but with any unit, as earlier releases stored them. Errors: ThresholdError."""
-    if re.match(r"\s*[0-9.][^<>{}]*[<>]", left):
-        raise ThresholdError("write a range as two limits, such as 'rate > 1000' and 'rate < 5000'")
-    subject, bound = _LEFT.fullmatch(left), _RIGHT.fullmatch(right)
-    if subject is None and re.search(r"[<>][^{}]*,", left):
-        raise ThresholdError("separate limits with a semicolon; a comma separates the parts of a selector")
-    if subject is None:
-        raise ThresholdError(f'cannot read "{left}": write a metric and an operation, such as "p99{{kv append}}"')
-    if bound is None:
-        raise ThresholdError(
-            f'cannot read the limit "{right}" of {left}: write an operator and a number, such as "< 50ms"'
-        )
+    subject, bound = _matches(left, right)
     left, metric, aborts = left.strip(), subject["metric"].lower(), bool(bound["abort"])
     phase = subject["phase"] and subject["phase"].lower()
     if aborts:
@@ -272,19 +262,8 @@ def parse(left: str, right: str) -> Limit:
     metric = _EXTREMES.get(metric, metric)
     if (statistic := find_statistic(metric)) is None:
         raise ThresholdError(f"there is no metric {metric}; there are {ANY_PERCENTILE}, {', '.join(STATISTICS)}")
-    if statistic.is_of_service and not operation:
-        raise ThresholdError(f"{metric} needs the name of a service, such as '{metric}{{app}} < 50MB'")
-    if (statistic.is_of_outages or statistic.is_of_resends) and operation:
-        raise ThresholdError(f"{metric} applies to the whole run: it has no operation")
-    if not statistic.is_of_samples and (phase or subject["window"] or aborts):
-        raise ThresholdError(f"{metric} applies to the whole run: it has no phase or window, and cannot abort")
-    if statistic.is_unordered and phase == DURING:
-        raise ThresholdError(
-            f"{left}: {metric} needs to know exactly which requests met a fault, and the records do not; "
-            "limit a percentile during faults"
-        )
-    if aborts and phase:
-        raise ThresholdError(f"{left}: a phase is evaluated after the run, so it cannot abort the run")
+    _check_scope(statistic, operation, is_of_a_period=bool(phase or subject["window"] or aborts))
+    _check_phase(left, statistic, phase, aborts=aborts)
     is_without_faults = bool(subject["without"])
     if is_without_faults and (operation or aborts or statistic.unit is not Unit.SHARE):
         raise ThresholdError(
@@ -297,6 +276,43 @@ def parse(left: str, right: str) -> Limit:
     window_s = _window_s(subject["window"], left) if subject["window"] else None
     sign = bound["sign"]
     return Limit(left, right.strip(), metric, operation, phase, window_s, sign, value, unit, aborts, is_without_faults)
+
+
+def _matches(left: str, right: str) -> tuple[re.Match[str], re.Match[str]]:
+    """Split both sides into their parts."""
+    if re.match(r"\s*[0-9.][^<>{}]*[<>]", left):
+        raise ThresholdError("write a range as two limits, such as 'rate > 1000' and 'rate < 5000'")
+    subject, bound = _LEFT.fullmatch(left), _RIGHT.fullmatch(right)
+    if subject is None and re.search(r"[<>][^{}]*,", left):
+        raise ThresholdError("separate limits with a semicolon; a comma separates the parts of a selector")
+    if subject is None:
+        raise ThresholdError(f'cannot read "{left}": write a metric and an operation, such as "p99{{kv append}}"')
+    if bound is None:
+        raise ThresholdError(
+            f'cannot read the limit "{right}" of {left}: write an operator and a number, such as "< 50ms"'
+        )
+    return subject, bound
+
+
+def _check_scope(statistic: Statistic, operation: str | None, *, is_of_a_period: bool) -> None:
+    """Refuse a name or a period for a statistic that only a service, or the whole run, has."""
+    metric = statistic.name
+    if statistic.is_of_service and not operation:
+        raise ThresholdError(f"{metric} needs the name of a service, such as '{metric}{{app}} < 50MB'")
+    if (statistic.is_of_outages or statistic.is_of_resends) and operation:
+        raise ThresholdError(f"{metric} applies to the whole run: it has no operation")
+    if is_of_a_period and not statistic.is_of_samples:
+        raise ThresholdError(f"{metric} applies to the whole run: it has no phase or window, and cannot abort")
+
+
+def _check_phase(left: str, statistic: Statistic, phase: str | None, *, aborts: bool) -> None:
+    if statistic.is_unordered and phase == DURING:
+        raise ThresholdError(
+            f"{left}: {statistic.name} needs to know exactly which requests met a fault, and the records do not; "
+            "limit a percentile during faults"
+        )
+    if aborts and phase:
+        raise ThresholdError(f"{left}: a phase is evaluated after the run, so it cannot abort the run")
 
 
 def _amount(text: str, left: str, statistic: Statistic) -> tuple[float, str | None]:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from swarmproof.core.lookups import lookup
 from swarmproof.core.message import Message
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language.limits import Limit
@@ -75,6 +76,7 @@ class Selection:
         return None
 
 
+@lookup
 def selector_of(store: LatencyStore, wanted: str | None) -> Selector | None:
     """Return None for the name of a request or metric."""
     run = store.whole_run
@@ -88,9 +90,10 @@ def selector_of(store: LatencyStore, wanted: str | None) -> Selector | None:
 
 def _is_name(run: LatencyStore, text: str) -> bool:
     is_name = names.find_metric(run, text) or names.find_request(run, text)
-    return bool(is_name or names.why_ambiguous(names.request_names(run), text))
+    return bool(is_name or names.all_names(run).why_ambiguous(text))
 
 
+@lookup
 def selection_of(store: LatencyStore, wanted: str | None) -> Selection | None:
     """Return the samples of a class or task; None for a mere name or `*`. `store` may be such a view itself."""
     selector, store = selector_of(store, wanted), store.viewed
@@ -102,17 +105,18 @@ def selection_of(store: LatencyStore, wanted: str | None) -> Selection | None:
         return _of_task(store, selector)
     if not selector.user_class:
         return None
-    selection = _of_classes(store, selector, [selector.user_class])
+    selection = replace(_of_classes(store, (selector.user_class,)), selector=selector)
     return _of_name(store, selection) if selector.name and not selection.obstacle else selection
 
 
 def selection_for(store: LatencyStore, limit: Limit) -> Selection | None:
     """As `selection_of`. A limit that names only a stage is on the classes which have that stage, like its row."""
     if limit.operation is None and limit.stage and limit.stage.classes:
-        return _of_classes(store.viewed, Selector(), limit.stage.classes)
+        return _of_classes(store.viewed, limit.stage.classes)
     return selection_of(store, limit.operation)
 
 
+@lookup
 def store_for(store: LatencyStore, wanted: str | None) -> LatencyStore:
     """Return the store that has the samples of this name, class or task."""
     selection = selection_of(store, wanted)
@@ -208,11 +212,12 @@ def is_in_task(selector: Selector, user_class: str, tasks: Iterable[str], classe
     return selector.user_class in ("", user_class) and (is_named or selector.task == user_class)
 
 
-def _of_classes(store: LatencyStore, selector: Selector, classes: Collection[str]) -> Selection:
+@lookup
+def _of_classes(store: LatencyStore, classes: tuple[str, ...]) -> Selection:
     views = [view for name in classes if (view := store.of_class(name)) is not None]
     if len(views) < len(classes):
         obstacle = Message("this run's records do not say which class sent each request", _REPEAT)
-        return Selection(selector, store.restricted_to([]), obstacle=obstacle, classes=tuple(classes))
+        return Selection(Selector(), store.restricted_to([]), obstacle=obstacle, classes=classes)
     view = views[0]
     if views[1:]:
         view = store.restricted_to([source for part in views for source in part.sources()])
@@ -220,24 +225,30 @@ def _of_classes(store: LatencyStore, selector: Selector, classes: Collection[str
     # A thread of a third-party client may report the requests of any user.
     unattributed = [source for source in store.sources(NO_SENDER) if source[1] in store.evidence.custom]
     doubtful = store.restricted_to(unattributed) if unattributed and store.has_senders else None
-    return Selection(selector, view, doubtful, classes=tuple(classes))
+    return Selection(Selector(), view, doubtful, classes=classes)
 
 
 def _of_name(store: LatencyStore, of_class: Selection) -> Selection:
     """Narrow a class to one request. Only the names of that class count in finding it, also those of the warm-up."""
     selector, run = of_class.selector, store.whole_run
-    own = (run.of_class(selector.user_class) or of_class.store).operations()
-    sent = sorted({*own, *(of_class.doubtful.operations() if of_class.doubtful else ())})
-    request = names.find_operation(sent, selector.name)
+    sent = _names_of_class(store, selector.user_class)
+    request = sent.find(selector.name)
     if request is None:
         is_metric = names.find_metric(run, selector.name)
-        obstacle = why_not_by_class(selector.name) if is_metric else names.why_ambiguous(sent, selector.name)
+        obstacle = why_not_by_class(selector.name) if is_metric else sent.why_ambiguous(selector.name)
         return replace(of_class, store=store.restricted_to([]), doubtful=None, obstacle=obstacle)
-    view = store.restricted_to([source for source in of_class.store.sources() if source[1] == request])
+    view = store.restricted_to(of_class.store.sources_of(request))
     view.user_class, view.refused = selector.user_class, of_class.store.refused
-    is_doubtful = of_class.doubtful and request in of_class.doubtful.operations()
+    is_doubtful = of_class.doubtful and request in names.names_of_load(of_class.doubtful)
     doubtful = store.restricted_to([(NO_SENDER, request)]) if is_doubtful else None
     return replace(of_class, store=view, doubtful=doubtful, request=request)
+
+
+@lookup
+def _names_of_class(store: LatencyStore, user_class: str) -> names.NameIndex:
+    of_class = _of_classes(store, (user_class,))
+    own = (store.whole_run.of_class(user_class) or of_class.store).operations()
+    return names.NameIndex({*own, *(of_class.doubtful.operations() if of_class.doubtful else ())})
 
 
 def _of_task(store: LatencyStore, selector: Selector) -> Selection:

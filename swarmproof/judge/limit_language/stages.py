@@ -45,8 +45,7 @@ def is_by_shape(groups: Sequence[LoadGroup], *, has_shape: bool) -> bool:
 def schedules_of(groups: Sequence[LoadGroup], number: int, classes: Collection[str]) -> list[LoadGroup] | Message:
     """Return the schedules whose stage is meant, or why there are none. `classes` are those that the limit names."""
     steps = {group.name: declared_steps(group) for group in groups}
-    changing = [group for group in groups if any(s.number > 1 or s.first != s.last for s in steps[group.name])]
-    staged = changing or [group for group in groups if any(step.end_s < math.inf for step in steps[group.name])]
+    staged = _with_stages(groups)
     chosen = [group for group in staged if not set(group.classes).isdisjoint(classes)] or staged
     if not chosen:
         return _NO_STAGES
@@ -66,6 +65,13 @@ def schedules_of(groups: Sequence[LoadGroup], number: int, classes: Collection[s
     if round(steps[chosen[0].name][number - 1].length_s, 6) < SHORTEST_S:
         return Message(f"stage {number} lasts under a second, and requests are recorded by the second", "lengthen it")
     return chosen
+
+
+def _with_stages(groups: Sequence[LoadGroup]) -> list[LoadGroup]:
+    """Return the schedules whose load changes. If there are none, those that end have one stage."""
+    steps = [(group, declared_steps(group)) for group in groups]
+    changing = [group for group, own in steps if any(step.number > 1 or step.first != step.last for step in own)]
+    return changing or [group for group, own in steps if any(step.end_s < math.inf for step in own)]
 
 
 def why_outside(group: LoadGroup, number: int, warm_up_s: float, run_time_s: float | None) -> Message | None:
@@ -102,11 +108,16 @@ def locate(store: LatencyStore, load: LoadInfo, limit: Limit, *, is_interrupted:
         if selector.user_class and not is_step and all(selector.user_class not in one.classes for one in groups):
             stage = stage.as_mere_period(store.span().blur_s)
         return _with_stage(limit, selector, stage, groups, load)
-    if not is_step and schedules[0].is_in_warm_up(number):
+    return _result_without_stage(limit, number, schedules[0], is_step=is_step, is_stopped=is_stopped)
+
+
+def _result_without_stage(limit: Limit, number: int, schedule: Schedule, *, is_step: bool, is_stopped: bool) -> Result:
+    """A planned stage that was not measured is unknown. A step that a whole load shape never had is a miss."""
+    if not is_step and schedule.is_in_warm_up(number):
         return Result.unknown(limit, Message(f"stage {number} lies in the warm-up", "name a later stage"))
     if not is_step or is_stopped:
         return Result.unknown(limit, Message(f"the load ended before stage {number}", "let the load reach it"))
-    text = f"the load shape had only {plural(len(schedules[0].steps), 'step')} of a second or more"
+    text = f"the load shape had only {plural(len(schedule.steps), 'step')} of a second or more"
     return _unmeasured(limit, Message(text, "name a row of the table by stage"))
 
 

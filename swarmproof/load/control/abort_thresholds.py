@@ -1,13 +1,14 @@
 """Thresholds that abort a run. They need a full window of reported seconds, so one early request cannot abort it."""
 
 import math
-import time
+from collections.abc import Iterator
 from typing import Any, Final
 
-from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
-from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
+from swarmproof.core.lookups import reading_once
+from swarmproof.core.yielding import interruptible
+from swarmproof.judge.checks.performance.doubts import Caller, OfSamples, RunSoFar, decide
 from swarmproof.judge.checks.performance.measuring import Samples, measure
-from swarmproof.judge.checks.performance.stalled_limits import is_excused
+from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
 from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.limit_language.selectors import expanded, selection_for, store_for
@@ -23,9 +24,6 @@ from swarmproof.records.run.span import Span
 
 #: A threshold without a window is first checked after this many seconds of load.
 LEAST_S: Final = 5
-
-#: A limit that a stall excuses can stay missed for hours. Checking that again may take this share of the users' time.
-_STALL_CHECK_SHARE: Final = 0.02
 
 
 class Watch:
@@ -43,43 +41,45 @@ class Watch:
         self._checked: set[Limit] = set()
         #: The limits whose stage is over, and has been checked as a whole.
         self._settled: set[Limit] = set()
-        self._skipped_until_ns: dict[Limit, float] = {}
 
     def note_level(self, level: Level | None, now_ns: int) -> None:
         """Note the current load, once a second; None during a ramp. Without any call, the load counts as constant."""
         if level != self._level:
             self._level, self._level_since_s = level, round(now_ns / 1e9)
 
-    def missed(self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool) -> str:
+    @reading_once()
+    def missed(
+        self, store: LatencyStore, now_ns: int, start_ns: int, *, has_workers: bool, only: Limit | None = None
+    ) -> str:
         """Describe the first missed threshold and its measured value, or return "". Times are monotonic."""
-        first_s = start_ns // 1_000_000_000 + 1
-        end_s = now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
-        of_stages = [limit for limit in self.limits if staged_selector(store, limit)]
-        for limit in of_stages:
-            if missed := self._missed_in_stage(store, limit, (first_s, end_s), now_ns):
-                return missed
-        for limit in (one for written in self.limits if written not in of_stages for one in expanded(store, written)):
-            window_s = limit.window_s or LEAST_S
-            if end_s - first_s < window_s or now_ns < self._skipped_until_ns.get(limit, 0):
-                continue
-            needs_load = limit.statistic.is_amount and not limit.is_upper
-            if needs_load and is_only_of_listeners(store, limit.operation):
-                continue  # `test_stop` may still send more
-            span = self._working_span(store, limit, first_s, end_s) if needs_load else None
-            if span and span.paused_s(end_s - window_s, end_s):
-                continue
-            if needs_load and not self._is_missed_at_level(store, limit, first_s, end_s):
-                continue
-            start_s = first_s if limit.window_s is None else end_s - window_s
-            named = store if limit.statistic.is_rate else store_for(store, limit.operation)
-            if named.viewed is not store and (start_s == first_s or limit not in self._checked):
-                start_s = min(start_s, *named.seconds())  # `test_start` came before the load
-            self._checked.add(limit)
-            if missed := self._confirmed_miss(named, limit, (start_s, end_s), span, now_ns, key=limit):
-                return missed
-        return ""
+        known = start_ns // 1_000_000_000 + 1, now_ns // 1_000_000_000 - (WORKERS_LAG_S if has_workers else 0)
+        misses = (miss for limit in ([only] if only else self.limits) for miss in self._misses(store, limit, known))
+        return next(filter(None, misses), "")
 
-    def _missed_in_stage(self, store: LatencyStore, written: Limit, known: Stretch, now_ns: int) -> str:
+    def _misses(self, store: LatencyStore, written: Limit, known: Stretch) -> Iterator[str]:
+        if staged_selector(store, written):
+            yield self._missed_in_stage(store, written, known)
+        elif known[1] - known[0] >= (written.window_s or LEAST_S):
+            yield from (self._missed_so_far(store, limit, known) for limit in interruptible(expanded(store, written)))
+
+    def _missed_so_far(self, store: LatencyStore, limit: Limit, known: Stretch) -> str:
+        """Check the newest window, or else all seconds, of a limit on one name or on all."""
+        (first_s, end_s), span = known, None
+        if limit.statistic.is_amount and not limit.is_upper:
+            if is_only_of_listeners(store, limit.operation):
+                return ""  # `test_stop` may still send more
+            span = self._working_span(store, limit, first_s, end_s)
+            is_paused = span and span.paused_s(end_s - (limit.window_s or LEAST_S), end_s)
+            if is_paused or not self._is_missed_at_level(store, limit, first_s, end_s):
+                return ""
+        start_s = first_s if limit.window_s is None else end_s - limit.window_s
+        named = store if limit.statistic.is_rate else store_for(store, limit.operation)
+        if named.viewed is not store and (start_s == first_s or limit not in self._checked):
+            start_s = min(start_s, *named.seconds())  # `test_start` came before the load
+        self._checked.add(limit)
+        return self._confirmed_miss(named, limit, (start_s, end_s), span)
+
+    def _missed_in_stage(self, store: LatencyStore, written: Limit, known: Stretch) -> str:
         """A stage is checked while it runs, and once more as a whole when it is over."""
         if written in self._settled or (found := in_stage_so_far(store, self.load, written, known)) is None:
             return ""
@@ -92,33 +92,20 @@ class Watch:
             awaits_end = (
                 limit.statistic.is_rate and not limit.window_s and limit.stage.step.first != limit.stage.step.last
             )
-            is_too_early = end_s - start_s < (limit.window_s or LEAST_S) or now_ns < self._skipped_until_ns.get(
-                written, 0
-            )
-            if awaits_end or is_too_early:
+            if awaits_end or end_s - start_s < (limit.window_s or LEAST_S):
                 return ""
             start_s = end_s - limit.window_s if limit.window_s else start_s
         span = store.span() if limit.stage.weights else None
-        misses = (
-            self._confirmed_miss(store, one, (start_s, end_s), span, now_ns, key=written)
-            for one in expanded(store, limit)
-        )
-        return next(filter(None, misses), "")
+        named = interruptible(expanded(store, limit))
+        return next(filter(None, (self._confirmed_miss(store, one, (start_s, end_s), span) for one in named)), "")
 
-    def _confirmed_miss(
-        self, store: LatencyStore, limit: Limit, seconds: Stretch, span: Span | None, now_ns: int, *, key: Limit
-    ) -> str:
-        """Describe a miss that nothing excuses. After an excuse, the limit `key` is not checked for a while."""
+    def _confirmed_miss(self, store: LatencyStore, limit: Limit, seconds: Stretch, span: Span | None) -> str:
+        """Describe a miss that is in no doubt."""
         samples = Samples.of(store, limit, [seconds], span)
         if samples is None or (measured := samples.figure()) is None or limit.holds(measured):
             return ""
-        if why_doubtful_samples_may_decide(samples, measured):
-            return ""
-        began_ns = time.thread_time_ns()
-        if not (is_excused(store, limit, [seconds], span) or why_redirects_may_decide(samples, self._info)):
-            return limit.show(measured, store.viewed)
-        self._skipped_until_ns[key] = now_ns + (time.thread_time_ns() - began_ns) / _STALL_CHECK_SHARE
-        return ""
+        reading = OfSamples.of(samples, measured, RunSoFar(store.viewed, self._info), delays=Delays.ALL)
+        return "" if decide(reading, Caller.ABORT).doubt else limit.show(measured, store.viewed)
 
     def _working_span(self, store: LatencyStore, limit: Limit, first_s: int, end_s: int) -> Span | None:
         """Return these seconds with the planned silences of the limit's request; None if it has none."""

@@ -5,18 +5,18 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
+from swarmproof.core.lookups import reading_once
 from swarmproof.core.message import Message
 from swarmproof.core.portable import system
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
-from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
+from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfSamples, RunSoFar, decide
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
-from swarmproof.judge.checks.performance.stalled_limits import is_excused
+from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.checks.performance.thresholds import limits_of
 from swarmproof.judge.checks.reply_gaps import describe_replies
 from swarmproof.judge.claims import LINEARIZABLE, claim_in
 from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
-from swarmproof.judge.limit_language.limits import Limit, ThresholdError, stored_limits
+from swarmproof.judge.limit_language.limits import Limit, Stretch, ThresholdError, stored_limits
 from swarmproof.judge.limit_language.selectors import expanded
 from swarmproof.judge.limit_language.stages import in_stage_so_far, staged_selector
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID, grouped
@@ -24,6 +24,7 @@ from swarmproof.load.web.live_run import Live
 from swarmproof.records.measurements.latency import OK
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
+from swarmproof.records.run.span import Span
 from swarmproof.report.json_values import mapping, objects
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
@@ -193,18 +194,25 @@ def _worst_reading(live: Live, limit: Limit) -> _Reading | None:
     located, (start_s, end_s) = found
     if limit.window_s and not (located.stage and located.stage.weights):  # a stage that is over has its worst window
         start_s = max(start_s, end_s - limit.window_s)
-    inputs, stretches = (store, start_s, end_s, span, store.outcomes()), [(start_s, end_s)]
+    inputs, run = (store, start_s, end_s, span, store.outcomes()), RunSoFar(store, info)
+    return live.charts.background.get(limit, inputs, lambda: _worst_name(run, located, (start_s, end_s), span))
 
-    def readings() -> Iterator[_Reading]:
-        for named in interruptible(expanded(store, located)):
-            samples = Samples.of(store, named, stretches, span)
-            if samples is None or (measured := samples.figure()) is None:
-                continue
-            if named.holds(measured) or not is_excused(store, named, stretches, span):
-                doubt = why_doubtful_samples_may_decide(samples, measured) or why_redirects_may_decide(samples, info)
-                yield _Reading(named, measured, doubt)
 
-    return live.charts.background.get(limit, inputs, lambda: max(readings(), key=lambda one: one.badness, default=None))
+@reading_once()
+def _worst_name(run: RunSoFar, limit: Limit, seconds: Stretch, span: Span) -> _Reading | None:
+    readings = (_reading(run, named, seconds, span) for named in interruptible(expanded(run.latency, limit)))
+    return max(filter(None, readings), key=lambda one: one.badness, default=None)
+
+
+def _reading(run: RunSoFar, limit: Limit, seconds: Stretch, span: Span) -> _Reading | None:
+    """Return None without a figure, or for a miss that the generator can explain: later samples may outweigh those."""
+    samples = Samples.of(run.latency, limit, [seconds], span)
+    if samples is None or (measured := samples.figure()) is None:
+        return None
+    reading = OfSamples.of(samples, measured, run, delays=Delays.ALL)
+    if decide(reading, Caller.LIVE, Cause.GENERATOR).doubt:
+        return None
+    return _Reading(limit, measured, decide(reading, Caller.LIVE, ~Cause.GENERATOR).why)
 
 
 def verdict_class(word: str) -> str:

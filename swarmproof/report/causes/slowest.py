@@ -7,10 +7,11 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.message import LOOK_UP_SLOW, SERVER_LOG
 from swarmproof.core.units import NS_PER_MS, NS_PER_S, NS_PER_US, US_PER_S
-from swarmproof.judge.checks.performance.thresholds import NAME, stretches_for
+from swarmproof.judge.checks.performance.thresholds import NAME
 from swarmproof.judge.kinds.table import kind_of
 from swarmproof.judge.limit_language import limit_names, selectors
 from swarmproof.judge.limit_language.limits import Limit, stored_limits
+from swarmproof.judge.limit_language.phases import stretches_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import LIMITS
 from swarmproof.records.examples.slowest import PRIVATE_SLOWEST, read_slowest, slowest_by_name

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import AFTER, BEFORE, DURING, PHASES, Stretch
+from swarmproof.judge.limit_language.phases import stretches_of
 from swarmproof.judge.outages.baseline import Counts
 from swarmproof.records.measurements.during import filled_seconds, joined, periods_of, times_after, times_during
 from swarmproof.records.measurements.histogram import Histogram, merge, supports

@@ -6,15 +6,16 @@ from swarmproof.judge.checks.performance.diverted_limits import Diverted
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limit_names import find_metric
 from swarmproof.judge.limit_language.limits import Limit
-from swarmproof.report.comparison.change import FAILED, KEPT, Change, NameOutcome, Outcome
+from swarmproof.report.comparison.change import Change
 from swarmproof.report.contents import Contents
 
 
-def why_redirects_matter(change: Change, found: Outcome | NameOutcome, base: Contents, run: Contents) -> str:
-    """Return why a limit that has passed or failed is unknown after all, or ""."""
-    if change.statistic.is_of_outages or found.outcome not in (FAILED, KEPT) or found.base is None or found.run is None:
+def redirects_text(
+    change: Change, figures: tuple[float, float], base: Contents, run: Contents, *, has_passed: bool
+) -> str:
+    """Return why a limit that has passed or failed with these figures is unknown after all, or ""."""
+    if change.statistic.is_of_outages:
         return ""
-    figures, has_passed = (found.base, found.run), found.outcome == KEPT
     bounds, reasons, is_unreached = [], [], False
     for which, contents, figure in zip(("base", "run"), (base, run), figures, strict=True):
         if (diverted := _diverted(change, contents, figure)) is None:

@@ -9,6 +9,7 @@ part of the load.
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import cached_property
 from statistics import NormalDist, median
 from typing import Final
 
@@ -115,25 +116,27 @@ class EachName:
         if change.statistic.is_rate or not (base and run):
             return False
         # A few requests differ that much by chance, if those of the frequent names scatter widely.
-        error = _MEDIAN_ERROR * self._scatter() * math.sqrt(sum(1 / size for size in sizes))
+        error = _MEDIAN_ERROR * self._scatter * math.sqrt(sum(1 / size for size in sizes))
         return abs(math.log(run / base)) > SURE_Z * error
 
+    @cached_property
     def _scatter(self) -> float:
         """The typical standard deviation of the logarithms of a name's times in the base."""
         frequent = (name for name, sizes in self._sizes.items() if sizes[0] >= self._needed)
         quartiles = [self._stores[0].timed(name).percentiles_us((25, 75)) for name in frequent]
         return median([math.log(high / low) / _QUARTILES_APART for low, high in quartiles] or [0.0])
 
+    @cached_property
     def _totals(self) -> list[int]:
         return [sum(sizes[side] for sizes in self._sizes.values()) for side in (0, 1)]
 
     def _has_dwindled(self, name: str) -> bool:
         """Whether its share of the requests is clearly smaller in the run, or it has none."""
-        before, after = map(Scores.of_share, self._sizes[name], self._totals())
+        before, after = map(Scores.of_share, self._sizes[name], self._totals)
         return not after.total or score_z([before], [after]) <= -self._failing_z
 
     def _why_too_little(self, uncompared: Sequence[NameOutcome]) -> str:
-        for side, (which, total) in enumerate(zip(("base", "run"), self._totals(), strict=True)):
+        for side, (which, total) in enumerate(zip(("base", "run"), self._totals, strict=True)):
             if (share := sum(found.count[side] for found in uncompared) / max(1, total)) > MOST_UNCOMPARED:
                 return (
                     f"too little data; a name needs {count(self._needed)} requests in each run, "
@@ -163,7 +166,3 @@ def listed(names: Sequence[NameOutcome], label: str = "") -> str:
     """Return the label and a sentence for each of the first names; "" without names."""
     more = [f"and {count(len(names) - _MOST_LISTED)} more"] if len(names) > _MOST_LISTED else []
     return label + "; ".join([*(f"{one.name} {one.text}" for one in names[:_MOST_LISTED]), *more]) if names else ""
-
-
-def doubted(found: NameOutcome, why: str) -> NameOutcome:
-    return replace(found, outcome=UNKNOWN, text=f"{found.text}, but {why}") if why else found

@@ -4,6 +4,7 @@ import itertools
 from collections.abc import Sequence
 
 from swarmproof.judge.limit_language.limits import Stretch
+from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram
 from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
@@ -13,7 +14,7 @@ from swarmproof.report.topics.metrics import shown
 
 
 def extent_of(statistic: Statistic, store: LatencyStore) -> Stretch:
-    seconds = store.seconds()
+    seconds = seconds_with_requests(store)
     margin = 1 if statistic.is_rate else 0  # the load began and ended somewhere within these
     return seconds[0] + margin, seconds[-1] + 1 - margin
 

@@ -9,6 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from swarmproof.core.listing import name_some
+from swarmproof.records.measurements.latency import Summary
 from swarmproof.report.comparison.drift import LEAST_RUNS, has_drifted
 from swarmproof.report.comparison.load_settings import NOT_SET, load_settings, option_settings
 from swarmproof.report.contents import Contents
@@ -99,15 +100,8 @@ def _without_ports(hosts: str) -> str:
 def name_trends(runs: Sequence[Contents], compared: Sequence[int]) -> list[NameTrend]:
     """Return the names that have drifted over the `compared` places, and then the others, the busiest first."""
     of_runs = [{name: run.latency.summary(name) for name in run.latency.operations()} for run in runs]
-    trends = []
-    for name in dict.fromkeys(name for summaries in of_runs for name in summaries):
-        found = [summaries.get(name) for summaries in of_runs]
-        trend = NameTrend(name, [one.count if one else 0 for one in found])
-        for figure, least in LEAST_REQUESTS.items():
-            trend.times_us[figure] = [
-                getattr(one, f"{figure}_us") or None if one and one.count >= least else None for one in found
-            ]
-        trends.append(trend)
+    names = dict.fromkeys(name for summaries in of_runs for name in summaries)
+    trends = [_trend_of(name, [summaries.get(name) for summaries in of_runs]) for name in names]
     series = [
         (trend, figure, {place: time_us for place in compared if (time_us := times_us[place])})
         for trend in trends
@@ -120,6 +114,15 @@ def name_trends(runs: Sequence[Contents], compared: Sequence[int]) -> list[NameT
         if trend.drift is None and has_drifted(list(points.values()), len(examined), _slowness(others, points)):
             trend.drift = Drift(figure, min(points), max(points), len(points))
     return sorted(trends, key=lambda trend: (trend.drift is None, -sum(trend.counts)))
+
+
+def _trend_of(name: str, by_run: Sequence[Summary | None]) -> NameTrend:
+    trend = NameTrend(name, [one.count if one else 0 for one in by_run])
+    for figure, least in LEAST_REQUESTS.items():
+        trend.times_us[figure] = [
+            getattr(one, f"{figure}_us") or None if one and one.count >= least else None for one in by_run
+        ]
+    return trend
 
 
 def _slowness(series: Sequence[Mapping[int, float]], places: Iterable[int]) -> list[float]:

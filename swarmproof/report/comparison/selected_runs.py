@@ -1,13 +1,13 @@
 """What `{class:Shopper}`, `{task:Shopper.checkout}` and `{*}` refer to in two compared runs."""
 
+import copy
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from swarmproof.judge.checks.performance.undelivered import why_tasks_may_miss
 from swarmproof.judge.limit_language.limit_names import find_request
 from swarmproof.judge.limit_language.limits import Limit
-from swarmproof.judge.limit_language.selector_syntax import EACH, Key
+from swarmproof.judge.limit_language.selector_syntax import EACH, Key, Selector
 from swarmproof.judge.limit_language.selectors import Selection, expanded, is_each, selection_of
 from swarmproof.records.loads.planned_work import pauses_of_class
 from swarmproof.records.measurements.latency import LatencyStore
@@ -50,20 +50,17 @@ def why_unanswerable(change: Change, base: Contents, run: Contents) -> str:
     kind = Key.TASK if selector.task else Key.CLASS
     if len(lacking) == 1:
         return f"the {lacking[0]} has no samples of that {'request' if selector.name else kind}"
+    raise GateError(f"{change.text!r}: {_why_unknown_to_both(selector, kind, base, run)}")
+
+
+def _why_unknown_to_both(selector: Selector, kind: Key, base: Contents, run: Contents) -> str:
     accounts = [item for contents in (base, run) for item in contents.latency.evidence.load.classes.items()]
     sent = {request for name, account in accounts if name == selector.user_class for request in account.requests}
     if selector.name and sent:
-        raise GateError(f"{change.text!r}: that class sent no such request; choose from {', '.join(sorted(sent))}")
+        return f"that class sent no such request; choose from {', '.join(sorted(sent))}"
     known = {one for name, account in accounts for one in (account.tasks if selector.task else [name]) if one}
     choices = ", ".join(f"{{{kind}:{name}}}" for name in sorted(known)) or "none"
-    raise GateError(f"{change.text!r}: neither run has samples of that {kind}; choose from {choices}")
-
-
-def why_tasks_may_decide(change: Change, base_figure: float, run: Contents) -> str:
-    """Return why a limit that the run's tasks keep is unknown, as the same threshold would be; or ""."""
-    limit = replace(as_limit(change), value=change.limit(base_figure))
-    why = why_tasks_may_miss(run.latency, run.info, limit)
-    return f"in the run, {why.sentence}" if why else ""
+    return f"neither run has samples of that {kind}; choose from {choices}"
 
 
 def selected(change: Change, base: Contents, run: Contents, *, with_doubtful: bool = False) -> Selected:
@@ -89,7 +86,7 @@ def _selections(change: Change, base: Contents, run: Contents) -> list[Selection
 
 
 def _store_of(selection: Selection, *, with_doubtful: bool) -> LatencyStore:
-    view, whole = selection.store, selection.store.viewed
+    view, whole = copy.copy(selection.store), selection.store.viewed  # other limits share the selection
     if with_doubtful and selection.doubtful:
         sources = [*view.sources(), *selection.doubtful.sources()]
         view = whole.restricted_to(sources, of=whole.task_runs if selection.is_task else None)

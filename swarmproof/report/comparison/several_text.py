@@ -31,6 +31,16 @@ def comparison_lines(found: Comparison) -> list[str]:
         lines += ["", *_table(["recovery (min / median / max)", "A", "B"], rows, left=(0,))]
     if found.ledgers:
         lines += ["", *_table(["ledger", "A", "B"], found.ledgers, left=(0,))]
+    lines += _differences(found)
+    lines += [f"note    {note}" for note in found.notes]
+    if found.operations:
+        lines += ["", HONESTY]
+    return lines
+
+
+def _differences(found: Comparison) -> list[str]:
+    """The checks, settings and request names in which the runs differ."""
+    lines = []
     changed = [check for check in found.checks if check["a"] != check["b"]]
     if changed:
         rows = [[check["check"], check["a"], check["b"]] for check in changed]
@@ -43,9 +53,6 @@ def comparison_lines(found: Comparison) -> list[str]:
     for label, names in (("A", found.only_a), ("B", found.only_b)):
         if names:
             lines.append(f"only in {label}: {', '.join(names)}")
-    lines += [f"note    {note}" for note in found.notes]
-    if found.operations:
-        lines += ["", HONESTY]
     return lines
 
 

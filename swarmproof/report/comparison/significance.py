@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from swarmproof.judge.limit_language.limits import Stretch
+from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram, highest_equivalent_us, merge
 from swarmproof.records.measurements.latency import FAILED, UNKNOWN, LatencyStore
@@ -103,7 +104,7 @@ def _scaled(times: Histogram, factor: float) -> Histogram:
 
 
 def _stretches(statistic: Statistic, store: LatencyStore) -> list[Stretch]:
-    if not store.seconds():
+    if not seconds_with_requests(store):
         return []
     first, last = extent_of(statistic, store)
     return equal_parts(first, last, max(1, min(MOST_STRETCHES, (last - first) // LEAST_STRETCH_S)))

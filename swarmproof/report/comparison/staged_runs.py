@@ -5,11 +5,9 @@ from dataclasses import replace
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.performance.evidence import why_waits_may_miss
+from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLimit, OfLoad, OfSamples, decide
+from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.shared_seconds import why_shared_seconds_may_miss
-from swarmproof.judge.checks.performance.stage_limits import why_stage_was_cut, why_stage_was_spared
-from swarmproof.judge.checks.performance.undelivered import why_tasks_may_miss
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import is_each, limit_on, store_for
 from swarmproof.judge.limit_language.stages import locate, staged_selector
@@ -37,7 +35,7 @@ def in_their_stage(change: Change, base: Contents, run: Contents) -> Selected | 
     for which, one in found.items():
         if isinstance(one, Result):
             return Outcome(change.text, UNKNOWN, f"{one.message.sentence} (in the {which})")
-        if why := why_stage_was_cut(one):
+        if why := decide(OfLimit(Standing.MET, None, one), Caller.COMPARE, Cause.STAGE).why:
             return Outcome(change.text, UNKNOWN, f"{change.text}: in the {which}, {why.sentence}")
         located.append(one)
     return Selected(replace(change, operation=located[0].operation), *map(_reduced, (base, run), located))
@@ -67,7 +65,8 @@ def why_stage_is_unproven(change: Change, found: Outcome, run: Contents) -> str:
         figures = [(limit_on(run.latency, limit, one.name), one.base) for one in found.names if one.outcome == KEPT]
     allowed = (replace(one, sign="<=", value=change.limit(base)) for one, base in figures if base is not None)
     doubts = (_why_unproven(one, run) for one in allowed)
-    why = why_stage_was_spared(limit.stage, run.info.load, None) or next(filter(None, doubts), None)
+    spared = decide(OfLoad(Standing.MET, found.run, limit, run), Caller.COMPARE, Cause.STAGE)
+    why = spared.why or next(filter(None, doubts), None)
     return f"in the run, {why.sentence}" if why else ""
 
 
@@ -76,5 +75,5 @@ def _why_unproven(limit: Limit, run: Contents) -> Message | None:
     store = store_for(run.latency, limit.operation)
     timed = replace(limit, unit="s") if limit.statistic.can_be_time else limit
     samples = Samples.of(store, timed, [limit.stage.seconds], store.span())
-    why = samples and (why_shared_seconds_may_miss(samples) or why_waits_may_miss(run, samples))
-    return why or why_tasks_may_miss(run.latency, run.info, limit)
+    why = samples and decide(OfSamples(Standing.MET, None, samples.limit, run, samples), Caller.COMPARE).why
+    return why or decide(OfLoad(Standing.MET, None, limit, run), Caller.COMPARE, Cause.WAITS).why

@@ -4,13 +4,15 @@ import math
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.performance.evidence import why_waits_may_miss
+from swarmproof.judge.checks.performance.doubts import Caller, OfSamples, decide
+from swarmproof.judge.checks.performance.doubts import Outcome as Standing
+from swarmproof.judge.checks.performance.evidence import unanswered_of
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.open_waits import open_wait_s
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import store_for
 from swarmproof.records.measurements.stream_waits import lower_bound_s
-from swarmproof.report.comparison.change import KEPT, Change, NameOutcome, Outcome
+from swarmproof.report.comparison.change import Change
 from swarmproof.report.contents import Contents
 
 #: Both runs may end with long waits, as with long polls or the pushes of a finished job. These then differ by up to
@@ -18,11 +20,11 @@ from swarmproof.report.contents import Contents
 _ALIKE: Final = 2
 
 
-def why_open_waits_matter(change: Change, found: Outcome | NameOutcome, base: Contents, run: Contents) -> str:
+def open_waits_text(change: Change, base_s: float, base: Contents, run: Contents) -> str:
     """Return why a limit on a time that has passed is unknown, as the same threshold would be; or ""."""
-    if found.outcome != KEPT or found.base is None or not (change.above and change.statistic.can_be_time):
+    if not (change.above and change.statistic.can_be_time):
         return ""
-    allowed_s = change.limit(found.base)
+    allowed_s = change.limit(base_s)
     # Unlike a threshold, a compared figure without a name includes the intervals between pushes.
     intervals = [] if change.operation else sorted(run.latency.evidence.intervals & set(run.latency.request_rows()))
     limits = (
@@ -34,7 +36,7 @@ def why_open_waits_matter(change: Change, found: Outcome | NameOutcome, base: Co
 
 def _why_unknown(limit: Limit, base: Contents, run: Contents) -> str:
     before, after = _samples_of(base, limit), _samples_of(run, limit)
-    if not (after and (why := why_waits_may_miss(run, after))):
+    if not (after and (why := decide(OfSamples(Standing.MET, None, after.limit, run, after), Caller.COMPARE).why)):
         return ""
     is_as_in_base = before and _waited_s(after, run) <= _ALIKE * _waited_s(before, base)
     return "" if is_as_in_base else f"in the run, {why.sentence}"
@@ -43,7 +45,7 @@ def _why_unknown(limit: Limit, base: Contents, run: Contents) -> str:
 def _waited_s(samples: Samples, contents: Contents) -> float:
     """Return the sum of the waits that had not ended."""
     store = samples.store
-    unanswered = (wait for name, wait in store.unanswered().items() if samples.request in (None, name))
+    unanswered = unanswered_of(store, samples.request)
     waits_s = [count * longest_us / US_PER_S for count, longest_us in unanswered]
     waits_s += [count * longest_s for count, longest_s in store.evidence.blocked.values()]
     if samples.info and (unended := store.evidence.streams.unended.get(samples.info.name)):

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import DURING, PHASES, Stretch
+from swarmproof.judge.limit_language.phases import stretches_of
 from swarmproof.judge.outages.charts import Chart, outage_bands, time_axis
 from swarmproof.judge.outages.request_timeline import Timeline
 from swarmproof.records.loads.demand import arrivals_until

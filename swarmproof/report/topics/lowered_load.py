@@ -8,8 +8,8 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S
 from swarmproof.core.yielding import interruptible
-from swarmproof.judge.checks.performance.thresholds import stretches_of
 from swarmproof.judge.limit_language.limits import BEFORE
+from swarmproof.judge.limit_language.phases import stretches_of
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord, are_all_spikes

@@ -15,7 +15,6 @@ from swarmproof.hops.state import CpuLimit, CpuUse, cpu_near_limit
 from swarmproof.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
 from swarmproof.judge.answers import Decision
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.thresholds import stretches_for
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import (
     LASTING_OUTAGE,
@@ -27,6 +26,7 @@ from swarmproof.judge.kinds import (
     UNSERVED_USERS,
 )
 from swarmproof.judge.limit_language.limits import Limit, stored_limits
+from swarmproof.judge.limit_language.phases import stretches_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import FAILING, LIMITS
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION

@@ -7,7 +7,7 @@ import pytest
 from swarmproof.judge.checks.availability import faults
 from swarmproof.judge.checks.load.dropped import drops_in_outages
 from swarmproof.judge.checks.load.schedules import why_throttled
-from swarmproof.judge.checks.performance.thresholds import stretches_of
+from swarmproof.judge.limit_language.phases import stretches_of
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.outages.decision.spike_stages import has_stray_failures
 from swarmproof.records.measurements.evidence import DROPPED_ARRIVALS

@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.checks.performance.evidence import why_undecided
+from swarmproof.judge.checks.performance.evidence import why_unended_waits_may_miss
 from swarmproof.judge.checks.performance.measuring import Samples, measure, why_inapplicable
 from swarmproof.judge.history import read_history
 from swarmproof.judge.limit_language.limits import Limit, ThresholdError, read_limit, split_limit
@@ -179,8 +179,8 @@ def test_a_request_that_was_never_answered_leaves_its_first_byte_unknown() -> No
         add(store, name, [0.001], (TIME, "first byte", COMPLETE))
     recorder.cancelled("GET /", 1010 * S, 1010 * S, 1019 * S)
     store.add(recorder.take())
-    assert why_undecided(contents(store), limit("max{first byte GET /} < 1s"))
-    assert not why_undecided(contents(store), limit("max{first byte GET /other} < 1s"))
+    assert why_unended_waits_may_miss(contents(store), limit("max{first byte GET /} < 1s"))
+    assert not why_unended_waits_may_miss(contents(store), limit("max{first byte GET /other} < 1s"))
 
 
 @pytest.mark.parametrize(("senders", "is_undecided"), [(["Payer"], True), (["Payer", "Browser"], False)])
@@ -193,7 +193,7 @@ def test_a_hang_is_weighed_against_the_users_that_send_its_request(senders: list
         account.running.update(dict.fromkeys(SECONDS, users))
         account.requests["pay" if name in senders else "GET /"][0] = 20
     measured_run = Case(read_history(()), latency=store, facts={"load": {"users": 10}})
-    assert bool(why_undecided(measured_run, limit("p50{pay} < 1s"))) == is_undecided
+    assert bool(why_unended_waits_may_miss(measured_run, limit("p50{pay} < 1s"))) == is_undecided
 
 
 def noisy(mean: float, seed: int, unit: str = "") -> Contents:

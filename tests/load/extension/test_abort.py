@@ -1,9 +1,12 @@
 """When a threshold aborts a load that changes."""
 
+import gevent
 import pytest
 
 from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.load.control.ramps import level_at
+from swarmproof.load.extension.abort_checks import AbortChecks
+from swarmproof.load.monitoring.page_work import Slices
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.rates import parse_stages, rate_at
 
@@ -36,3 +39,23 @@ def test_a_rate_is_aborted_only_at_a_load_that_should_meet_it(rate, left, right,
             recorder.record("GET /", now_ns, now_ns, now_ns + 10**6)
         store.add(recorder.take())
     assert min(missed, default=None) == aborted_s
+
+
+@pytest.mark.parametrize(("slow_ms", "is_aborted"), [(1, False), (900, True)])
+def test_the_users_run_while_each_name_is_checked(monkeypatch, slow_ms, is_aborted):
+    recorder, store, names = LatencyRecorder(), LatencyStore(), 20
+    for second in range(101, 110):
+        for number in range(names):
+            took_ns = (slow_ms if number == names - 1 else 1) * 10**6
+            recorder.record(f"GET /{number:02}", second * S, second * S, second * S + took_ns)
+    store.add(recorder.take())
+    monkeypatch.setattr(Slices, "pause_if_due", lambda _: gevent.sleep(0))  # as if each slice were used up at once
+    aborts, turns = [], 0
+    checks = AbortChecks(Watch({"thresholds": {"p99{*}": "< 100ms abort"}}), aborts.append)
+    checks.start(store, 110 * S, 100 * S, has_workers=False)
+    while any(checks._jobs.values()):
+        checks.start(store, 110 * S, 100 * S, has_workers=False)  # no second check begins meanwhile
+        turns += 1
+        gevent.sleep(0)
+    assert turns > names
+    assert ["GET /19" in missed for missed in aborts] == [True] * is_aborted

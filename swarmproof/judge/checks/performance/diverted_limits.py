@@ -45,7 +45,7 @@ from swarmproof.records.service.task_times import split_operation
 Figure = Callable[[Samples], float | None]
 
 
-def why_redirects_may_decide(samples: Samples, info: RunInfo, figure: Figure = Samples.figure) -> Message | None:
+def why_redirects_may_decide(samples: Samples, info: RunInfo, figure: Figure) -> Message | None:
     """Return why a limit is unknown; None if it is met, or missed, whatever the diverted requests stand for.
 
     `figure` measures the samples, if that takes more than their worst window.

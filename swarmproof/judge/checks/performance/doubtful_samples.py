@@ -1,4 +1,4 @@
-"""Limits on a class, task or stage that depend on samples which may or may not belong to it."""
+"""Limits on a class or task that depend on samples which may or may not belong to it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields, replace
@@ -6,7 +6,6 @@ from functools import cached_property
 
 from swarmproof.core.message import Message
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.shared_seconds import why_shared_seconds_may_decide
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.histogram import Histogram, merge
 from swarmproof.records.measurements.latency import LatencyStore
@@ -36,11 +35,9 @@ def _fields_of(samples: Samples) -> dict[str, object]:
 
 
 def why_doubtful_samples_may_decide(
-    samples: Samples, measured: float | None, figure: Callable[[Samples], float | None] = Samples.figure
+    samples: Samples, measured: float | None, figure: Callable[[Samples], float | None]
 ) -> Message | None:
     """Return why a limit is unknown; None if it has the same answer whichever of them belong to it."""
-    if why := why_shared_seconds_may_decide(samples, measured, figure):
-        return why
     selection, limit = samples.selection, samples.limit
     if selection is None or (doubtful := selection.doubtful) is None:
         return None

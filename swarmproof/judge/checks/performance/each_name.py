@@ -1,16 +1,14 @@
 """The result of a limit on `*`, from those of each request name."""
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.message import Message
+from swarmproof.judge.checks.performance.doubts import Caller, OfNames, Outcome, decide
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import limit_on, limits_by_name
-from swarmproof.judge.limit_language.statistics import MAX, MIN
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.measurements.request_names import ADVICE, is_folded
 
 #: A result line names so many requests. The details have all.
 _NAMED: Final = 5
@@ -32,9 +30,13 @@ def result_of_each(store: LatencyStore, limit: Limit, result_of: Callable[[Limit
             return failed[0]
     if not figures:
         return Result(None, False, Message(f"{limit.left} was not measured"))
-    for name in figures:
-        if is_folded(name) and not _holds_for_any_part(named[name], result_of):
-            return Result.unknown(limit, Message(f"{name} combines the names beyond the limit", ADVICE))
+    reading = OfNames(Outcome.MET, None, {name: named[name] for name in figures}, result_of)
+    if why := decide(reading, Caller.FINAL).why:
+        return Result.unknown(limit, why)
+    return _met(limit, figures)
+
+
+def _met(limit: Limit, figures: dict[str, Result]) -> Result:
     name, worst = _worst_first(limit, figures)[0]
     text = f"{limit.show(worst.measured or 0.0)} (for {name}, the worst of {plural(len(figures), 'request name')})"
     omission = next(filter(None, (one.omission for one in figures.values())), "")
@@ -53,11 +55,3 @@ def _missed(limit: Limit, missed: dict[str, Result], names: int) -> Result:
     worst = ranked[0][1]
     message = Message(head + ", ".join(listed[:_NAMED]) + further, worst.message.next_step, head + ", ".join(listed))
     return Result(worst.measured, False, message, requests=tuple(name for name, _ in ranked))
-
-
-def _holds_for_any_part(limit: Limit, result_of: Callable[[Limit], Result]) -> bool:
-    """Whether a limit that a row of many names keeps must also hold for each of them."""
-    if limit.is_of_distribution:
-        extreme = MAX if limit.is_upper else MIN
-        return limit.statistic.is_ordered and bool(result_of(replace(limit, metric=extreme.name)).holds)
-    return limit.is_upper and (not limit.statistic.is_ratio or not result_of(limit).measured)

@@ -6,33 +6,31 @@ left too few samples, or if the run could not have missed it.
 
 import math
 from collections import Counter
-from dataclasses import replace
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final, Protocol
 
-from swarmproof.core.message import Message
+from swarmproof.core.lookups import lookup
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.checks.performance.open_waits import why_open_waits_may_miss
-from swarmproof.judge.checks.performance.stage_limits import why_later_ends_may_miss
-from swarmproof.judge.checks.performance.unrecorded_calls import why_raised_calls_may_miss, why_refused_calls_may_miss
 from swarmproof.judge.limit_language.limit_names import (
     find_metric,
     find_request,
+    hanging_blocks_text,
     is_only_of_listeners,
-    why_hangs_may_fail,
+    names_of_load,
 )
 from swarmproof.judge.limit_language.limits import BEFORE, Limit, misfit
-from swarmproof.judge.limit_language.selectors import selection_for
+from swarmproof.judge.limit_language.selectors import Selection, selection_for
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S, Evidence
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.metric_store import MetricInfo
 from swarmproof.records.measurements.metrics import BUILT_IN, GROUP, METRIC, UNFINISHED
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
-lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
+from swarmproof.records.run.span import Span
 
 if TYPE_CHECKING:
     from swarmproof.judge.case import Case
@@ -51,90 +49,111 @@ def blocked_text(evidence: Evidence) -> str:
 
 
 class Measured(Protocol):
-    """The judge's `Case`, or a report's `Contents`."""
+    """The judge's `Case`, a report's `Contents`, or the records of a load that is still running."""
 
     @property
     def latency(self) -> LatencyStore | None: ...
 
     @property
-    def load(self) -> dict[str, Any]: ...
-
-    @property
     def info(self) -> RunInfo: ...
 
 
-def why_unproven(case: Measured, samples: Samples) -> Message | None:
-    """Return why a limit is unknown although these samples keep it; None if it passes."""
-    return why_waits_may_miss(case, samples) or why_values_are_missing(samples) or why_refused_calls_may_miss(samples)
+def tolerated_wait_s(case: Measured, samples: Samples, period_s: float) -> float:
+    """Return how much of their users' time these samples' percentile leaves out, in a period of this length."""
+    return _tolerated_s(case, samples.limit, period_s, samples.user_class, samples.request)
 
 
-def why_waits_may_miss(case: Measured, samples: Samples) -> Message | None:
-    """Return which waits for a reply or a push had not ended, and could have missed the limit, if any.
+def why_unended_waits_may_miss(case: Measured, limit: Limit, selection: Selection | None = None) -> str:
+    """Return why the waits that had not ended with the load leave a limit on a time unknown; "" if they do not.
 
-    Waits for rows count too, if they spared the server a part of the limit's stage.
+    With a `selection`, the limit is that of its samples, which names at most a request.
     """
-    limit, selection = samples.limit, samples.selection
-    if limit.stage and case.latency and (why := why_stage_lacked_rows(case.latency, case.info, limit.stage)):
-        return why
-    if unended := why_undecided(
-        case, replace(limit, operation=str(selection.selector) or None) if selection else limit
-    ):
-        return Message(unended)
-    tolerated_s = partial(_tolerated_s, case, samples.limit, user_class=samples.user_class, request=samples.request)
-    if limit.stage and (why := why_later_ends_may_miss(samples, tolerated_s(limit.stage.step.length_s))):
-        return why
-    return why_open_waits_may_miss(samples, case.info, tolerated_s)
-
-
-def why_undecided(case: Measured, limit: Limit) -> str:
-    """Return why the waits that had not ended with the load leave a limit on a time unknown; "" if they do not."""
     store = case.latency
+    limit = replace(limit, operation=str(selection.selector) or None) if selection else limit
     if store is None or not limit.bounds_waits or limit.phase == BEFORE or is_only_of_listeners(store, limit.operation):
         return ""
-    info, request = find_metric(store, limit.operation), find_request(store, limit.operation)
-    span, stage = store.measured().span(), limit.stage
-    long_s, period_s = max(limit.value, BLOCKED_AFTER_S), stage.step.length_s if stage else span.length_s
-    if selection := selection_for(store, limit):
-        store, request = selection.store, selection.request
-    user_class, tolerates_some = store.user_class, True
+    info, selection = find_metric(store, limit.operation), selection_for(store, limit)
+    own, request = (selection.store, selection.request) if selection else (store, find_request(store, limit.operation))
+    waits = _UnendedWaits(case, limit, store.measured().span(), own, selection, request)
+    return waits.of_metric(info) if info else waits.of_requests()
 
-    def counted_s(waited_s: float, until_s: float = span.end_s) -> float:
-        return stage.part_of_wait_s(waited_s, until_s) if stage else waited_s
 
-    def too_long(thing: str, waits: list[tuple[int, float]], over_s: float = long_s) -> str:
+@dataclass(frozen=True)
+class _UnendedWaits:
+    """The waits behind a limit that were open when their users stopped. Each method describes those that matter."""
+
+    case: Measured
+    limit: Limit
+    span: Span
+    store: LatencyStore
+    selection: Selection | None
+    request: str | None
+    #: Whether they may take the share of the users' time that the percentile leaves out.
+    tolerates_some: bool = True
+
+    @property
+    def _long_s(self) -> float:
+        return max(self.limit.value, BLOCKED_AFTER_S)
+
+    def of_metric(self, info: MetricInfo) -> str:
+        if info.kind == GROUP:
+            blocks = info.totals[UNFINISHED].distribution().above(self._long_s)
+            return self._too_long("block", [(blocks.count, self._counted_s(blocks.mean))], 0) if blocks.count else ""
+        if not info.is_time:
+            return ""
+        unended = self.store.evidence.streams.unended.get(info.name, {}).items()
+        streams = [(count, self._counted_s(lower_bound_s(length), at_s)) for (at_s, length), count in unended]
+        # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
+        request = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
+        behind = replace(self, request=request, tolerates_some=not self.limit.statistic.is_greatest)
+        return self._too_long("stream", streams, self._long_s) or behind.of_requests()
+
+    def of_requests(self) -> str:
+        store, request = self.store, self.request
+        # The request of a blocked user has no name yet, and its wait is known only to BLOCKED_AFTER_S.
+        blocked_s = self._counted_s(store.evidence.longest_blocked_s) if self._may_be_blocked() else 0
+        if blocked_s and blocked_s + BLOCKED_AFTER_S > self.limit.value:
+            return blocked_text(store.evidence)
+        if self.limit.stage:
+            cut = store.abandoned(self.span.end_s, [request] if request else None)
+            waits = [(one.count, self._counted_s(one.waited_s, one.begin_s + one.waited_s)) for one in cut]
+        else:
+            unanswered = unanswered_of(store, request)
+            waits = [(count, longest_us / 1e6) for count, longest_us in unanswered]
+        return self._too_long("task" if self.selection and self.selection.is_task else "request", waits, self._long_s)
+
+    def _may_be_blocked(self) -> bool:
+        heard = self.store.evidence.heard
+        if self.selection:  # the time of a task includes its blocked calls
+            return not self.selection.is_task and not heard.isdisjoint(self.store.operations())
+        return not self.request or self.request in heard
+
+    def _counted_s(self, waited_s: float, until_s: float | None = None) -> float:
+        """Return the part of a wait that lies in the limit's stage. By default it lasted to the end of the load."""
+        stage = self.limit.stage
+        return stage.part_of_wait_s(waited_s, self.span.end_s if until_s is None else until_s) if stage else waited_s
+
+    def _too_long(self, thing: str, waits: list[tuple[int, float]], over_s: float) -> str:
         waits = [(count, waited_s) for count, waited_s in waits if waited_s > over_s]
-        tolerated_s = _tolerated_s(case, limit, period_s, user_class, request) if waits and tolerates_some else 0.0
+        period_s = self.limit.stage.step.length_s if self.limit.stage else self.span.length_s
+        tolerated_s = 0.0
+        if waits and self.tolerates_some:
+            tolerated_s = _tolerated_s(self.case, self.limit, period_s, self.store.user_class, self.request)
         if sum(count * waited_s for count, waited_s in waits) <= tolerated_s:
             return ""
         things, least_s = plural(sum(count for count, _ in waits), thing), max(waited_s for _, waited_s in waits)
         return f"{things} had not ended, one after at least {least_s:.1f} s, and waiting users add no further samples"
 
-    if info:
-        if info.kind == GROUP:
-            blocks = info.totals[UNFINISHED].distribution().above(long_s)
-            return too_long("block", [(blocks.count, counted_s(blocks.mean))], 0) if blocks.count else ""
-        if not info.is_time:
-            return ""
-        unended = store.evidence.streams.unended.get(info.name, {}).items()
-        streams = [(count, counted_s(lower_bound_s(length), at_s)) for (at_s, length), count in unended]
-        if why := too_long("stream", streams):
-            return why
-        # A request that hangs adds no value at all. Which requests a script's metric depends on is not known.
-        tolerates_some = not limit.statistic.is_greatest
-        request = info.name.removeprefix(info.kind).strip() if info.kind in BUILT_IN else None
-    # The request of a blocked user has no name yet, and its wait is known only to BLOCKED_AFTER_S.
-    may_be_blocked = not request or request in store.evidence.heard
-    if selection:  # the time of a task includes its blocked calls
-        may_be_blocked = not selection.is_task and not store.evidence.heard.isdisjoint(store.operations())
-    blocked_s = counted_s(store.evidence.longest_blocked_s) if may_be_blocked else 0
-    if blocked_s and blocked_s + BLOCKED_AFTER_S > limit.value:
-        return blocked_text(store.evidence)
-    thing = "task" if selection and selection.is_task else "request"
-    if stage:
-        cut = store.abandoned(span.end_s, [request] if request else None)
-        return too_long(thing, [(one.count, counted_s(one.waited_s, one.begin_s + one.waited_s)) for one in cut])
-    unanswered = (wait for name, wait in store.unanswered().items() if not request or name == request)
-    return too_long(thing, [(count, longest_us / 1e6) for count, longest_us in unanswered])
+
+def unanswered_of(store: LatencyStore, request: str | None) -> list[tuple[int, int]]:
+    """Return the entries of `store.unanswered()` for one request, or for all."""
+    found = _unanswered(store)
+    return [found[name] for name in ([request] if request else found) if name in found]
+
+
+@lookup
+def _unanswered(store: LatencyStore) -> dict[str, tuple[int, int]]:
+    return store.unanswered()
 
 
 def _tolerated_s(case: Measured, limit: Limit, period_s: float, user_class: str, request: str | None = None) -> float:
@@ -142,7 +161,7 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float, user_class: str,
 
     A waiting user sends nothing more, so a hang adds one sample per user. It is weighed by its length instead.
     """
-    load = LoadInfo.from_json(case.load)
+    load = case.info.load
     users = load.users or 1
     accounts = case.latency.evidence.load.classes if case.latency else {}
     senders = [name for name, account in accounts.items() if request in account.requests]
@@ -157,25 +176,30 @@ def _tolerated_s(case: Measured, limit: Limit, period_s: float, user_class: str,
     return limit.statistic.unsampled_share * users * period_s
 
 
-def why_values_are_missing(samples: Samples) -> Message | None:
-    """Return why a limit is unknown; None if it holds even if every missing value of a stream, group or call is bad."""
+def why_hanging_blocks_may_miss(samples: Samples) -> str:
+    """Return why a group's `fail_ratio` is unknown; "" if it holds even if all its hanging blocks fail."""
     limit, info = samples.limit, samples.info
-    if info and limit.statistic.counts_failures:
-        # Hanging blocks are recorded when the load ends, so only the last window has them.
-        from_s = int(samples.store.span().end_s) - limit.window_s if limit.window_s else 0
-        last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
-        why = why_hangs_may_fail(info, last.values, limit.holds)
-        return Message(why) if why else None
+    if not (info and limit.statistic.counts_failures):
+        return ""
+    # Hanging blocks are recorded when the load ends, so only the last window has them.
+    from_s = int(samples.store.span().end_s) - limit.window_s if limit.window_s else 0
+    last = samples.within(*((max(start, from_s), end) for start, end in samples.stretches))
+    return hanging_blocks_text(info, last.values, limit.holds)
+
+
+def why_missing_values_may_miss(samples: Samples) -> str:
+    """Return why a limit is unknown; "" if it holds even if every missing value of a stream or group is bad."""
+    limit, info = samples.limit, samples.info
     # The time of a failed block can raise a level, but it is no bound for any other figure.
     if info and limit.statistic.is_unordered and (failed := samples.values.failed):
-        return Message(f"it leaves out {plural(failed, 'block')} that failed")
+        return f"it leaves out {plural(failed, 'block')} that failed"
     if info and limit.bounds_waits and (missing := missing_values(samples.store, info.name, limit.value)):
         allowed = limit.statistic.ignored_share
         for window in samples.windows():
             count, values = window.total_of(missing), window.values.complete
             if count and values.above(limit.value).count + count > allowed * (values.count + count):
-                return Message(f"{plural(count, 'value')} could not be measured, {WHY_MISSING}")
-    return why_raised_calls_may_miss(samples)
+                return f"{plural(count, 'value')} could not be measured, {WHY_MISSING}"
+    return ""
 
 
 def missing_values(store: LatencyStore, name: str, at_least_s: float) -> Counter[int]:
@@ -232,7 +256,7 @@ def why_weak(samples: Samples, whole: LatencyStore) -> str:
     if limit.statistic.is_ratio and limit.is_upper and limit.value == 1 and limit.unit is None:
         return "is missed only by a share of 100%; for one per cent write 1%"
     if limit.is_of_distribution:
-        if samples.request in whole.listeners.operations() and limit.unit is not None:
+        if samples.request in names_of_load(whole.listeners) and limit.unit is not None:
             return ""  # a listener can wait for longer than the load lasts
         longest_s = info.values().complete.maximum if info else whole.histogram(samples.request).max_us / 1e6
         why = why_beyond_the_run(limit, whole, longest_s)

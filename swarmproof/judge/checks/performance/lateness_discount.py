@@ -12,10 +12,13 @@ tasks and groups, and those that include a late reading of the reply, have about
 """
 
 import math
+from collections import Counter
+from functools import cached_property
 from typing import Final
 
 import numpy as np
 
+from swarmproof.core.lookups import lookup
 from swarmproof.records.measurements.histogram import Histogram, Ints, highest_equivalent_us
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 
@@ -31,10 +34,15 @@ class LatenessDiscount:
 
     def __init__(self, store: LatencyStore, name: str | None = None) -> None:
         self._run, self._recorded = store.viewed, store.evidence.lateness
-        classes = {sender for sender, operation in store.sources() if name in (None, operation)}
-        #: A wait for a connection is known only by its class, so it counts for each name of that class.
-        self._connecting = [seconds for sender, seconds in self._recorded.connecting_us.items() if sender in classes]
+        self._store, self._name = store, name
         self._blur_s = math.ceil(store.span().blur_s)
+
+    @cached_property
+    def _connecting(self) -> list[Counter[int]]:
+        """A wait for a connection is known only by its class, so it counts for each name of that class."""
+        sources = self._store.sources() if self._name is None else self._store.sources_of(self._name)
+        classes = {sender for sender, _ in sources}
+        return [seconds for sender, seconds in self._recorded.connecting_us.items() if sender in classes]
 
     def most_us(self) -> int:
         """Return the most by which any time is lowered."""
@@ -45,7 +53,7 @@ class LatenessDiscount:
             return times
         service = service.highest(times.total)  # `times` lacks the sends without a reply
         if service.total == times.total and service.sum_us < times.sum_us:
-            total_us = self._sent_late_us(at_s) if self._recorded.waited_us[at_s] else math.inf
+            total_us = _sent_late_us(self._run, at_s) if self._recorded.waited_us[at_s] else math.inf
             if connecting_us := sum(seconds[at_s] for seconds in self._connecting):
                 total_us = min(total_us, max(times.sum_us - service.sum_us - connecting_us, 0))
             times = _lowered(times, service, _TURNS * longest_us, total_us)
@@ -59,11 +67,11 @@ class LatenessDiscount:
             return times
         unread_us = self._recorded.unread_us[at_s] + self._recorded.timed_unread_us[at_s]
         floor = self._floor(at_s, times, unread_us)
-        return _lowered(times, floor, _TURNS * longest_us, self._sent_late_us(at_s) + unread_us)
+        return _lowered(times, floor, _TURNS * longest_us, _sent_late_us(self._run, at_s) + unread_us)
 
     def _floor(self, at_s: int, times: Histogram, unread_us: int) -> Histogram:
         """In place of service times: the quickest time, or less if even that reply was probably read late."""
-        requests = max(sum(self._run.outcomes(None, at_s, at_s + 1)), 1)
+        requests = max(_requests_in(self._run, at_s), 1)
         floor_us = min(times.min_us, times.sum_us // times.total - unread_us // requests)
         return Histogram.of(np.array([floor_us]), np.array([times.total]))
 
@@ -72,15 +80,24 @@ class LatenessDiscount:
         seconds = range(at_s - 1 - self._blur_s, at_s + 1 + self._blur_s)
         return max(self._recorded.longest_us[second] for second in seconds)
 
-    def _sent_late_us(self, at_s: int) -> int:
-        response, service = (self._run.histogram(None, kind, at_s, at_s + 1) for kind in (RESPONSE, SERVICE))
-        connecting_us = sum(seconds[at_s] for seconds in self._recorded.connecting_us.values())
-        return max(response.sum_us - service.sum_us - self._recorded.waited_us[at_s] - connecting_us, 0)
+
+@lookup
+def _sent_late_us(run: LatencyStore, at_s: int) -> int:
+    recorded = run.evidence.lateness
+    response, service = (run.histogram(None, kind, at_s, at_s + 1) for kind in (RESPONSE, SERVICE))
+    connecting_us = sum(seconds[at_s] for seconds in recorded.connecting_us.values())
+    return max(response.sum_us - service.sum_us - recorded.waited_us[at_s] - connecting_us, 0)
+
+
+@lookup
+def _requests_in(run: LatencyStore, at_s: int) -> int:
+    return sum(run.outcomes(None, at_s, at_s + 1))
 
 
 def includes_reading(store: LatencyStore, name: str | None) -> bool:
     """Whether some times of this request, or of all, end only when one of Locust's HTTP clients has read the reply."""
-    return not (store.evidence.heard - store.evidence.custom).isdisjoint([name] if name else store.operations())
+    heard, custom = store.evidence.heard, store.evidence.custom
+    return any(one in heard and one not in custom for one in ([name] if name else store.operations()))
 
 
 def _at_ranks(times: Histogram, ranks: Ints) -> Ints:

@@ -5,21 +5,9 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from swarmproof.core.message import Message
-from swarmproof.judge.limit_language.limit_names import (
-    find_metric,
-    find_request,
-    request_names,
-    why_ambiguous,
-    why_unusable,
-)
+from swarmproof.judge.limit_language.limit_names import all_names, find_metric, find_request, why_unusable
 from swarmproof.judge.limit_language.limits import Limit, Stretch
-from swarmproof.judge.limit_language.selectors import (
-    Selection,
-    expanded,
-    is_each,
-    selection_for,
-    selector_of,
-)
+from swarmproof.judge.limit_language.selectors import Selection, expanded, is_each, selection_for, selector_of
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.breakdown.stage_period import StagePeriod
 from swarmproof.records.durations import UNITS_S
@@ -311,15 +299,20 @@ def why_inapplicable(store: LatencyStore, limit: Limit) -> Message | None:
         return _why_unfit(selection, limit) or (_why_not_for_each(limit) if selection.selector.is_each else None)
     if limit.operation is None:
         return None
-    if (info := find_metric(store, limit.operation)) is None:
-        is_request = bool(find_request(store, limit.operation) or selector_of(store, limit.operation))
-        if is_request and (why := why_not_for_requests(limit)):
-            return why
-        if is_each(store, limit):
-            return _why_not_for_each(limit)
-        return None if is_request else why_ambiguous(request_names(store), limit.operation)
-    if (why := why_unusable(store, limit.operation, info, limit.statistic)) or not limit.statistic.can_be_time:
-        return why or _why_rate_is_ambiguous(limit, info)
+    if info := find_metric(store, limit.operation):
+        return why_unusable(store, limit.operation, info, limit.statistic) or _why_unit_misfits(limit, info)
+    is_request = bool(find_request(store, limit.operation) or selector_of(store, limit.operation))
+    if is_request and (why := why_not_for_requests(limit)):
+        return why
+    if is_each(store, limit):
+        return _why_not_for_each(limit)
+    return None if is_request else all_names(store).why_ambiguous(limit.operation)
+
+
+def _why_unit_misfits(limit: Limit, info: MetricInfo) -> Message | None:
+    """Return why the limit's unit, or the lack of one, does not fit the values of its metric."""
+    if not limit.statistic.can_be_time:
+        return _why_rate_is_ambiguous(limit, info)
     if limit.statistic.is_average and info.has_booleans and limit.unit in (None, "%"):
         return _why_no_share(limit, info)
     if info.is_time and limit.unit not in UNITS_S:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.message import Message
+from swarmproof.judge.checks.performance.doubts import Caller, OfMemory, Outcome, decide
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.records.run.resources import RESOURCES_JSONL, ResourceReader
 from swarmproof.records.run.run_info import MemberInfo
@@ -38,7 +39,6 @@ class _Instance:
 
 
 def evaluate_memory(case: Case, limit: Limit) -> Result:
-    """One sample can show that the peak is above a bound. That it is below takes samples of the whole load."""
     instances = [
         _Instance(member, MAX_POD_GAP_S if target.kind == "kubernetes" else MAX_GAP_S)
         for target in case.info.targets
@@ -51,11 +51,10 @@ def evaluate_memory(case: Case, limit: Limit) -> Result:
         return Result.unknown(limit, Message(why))
     peak_bytes = limit.worst([instance.peak_bytes for instance in instances])
     holds = limit.holds(peak_bytes)
-    if holds == limit.is_upper or not peak_bytes:
-        for instance in instances:
-            if instance.gap_s or not instance.peak_bytes:
-                when = f"for {instance.gap_s:.0f} s of" if instance.peak_bytes else "during"
-                return Result.unknown(limit, Message(f"the memory of {instance.name} was not sampled {when} the load"))
+    gaps_s = {one.name: one.gap_s if one.peak_bytes else None for one in instances if one.gap_s or not one.peak_bytes}
+    reading = OfMemory(Outcome.of_figure(limit, peak_bytes), peak_bytes, limit, gaps_s)
+    if doubt := decide(reading, Caller.FINAL).why:
+        return Result.unknown(limit, doubt)
     worst = next(instance.name for instance in instances if instance.peak_bytes == peak_bytes)
     return Result(peak_bytes, holds, Message(limit.show(peak_bytes) + (f" ({worst})" if len(instances) > 1 else "")))
 

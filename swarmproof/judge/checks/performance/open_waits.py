@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 from swarmproof.core.message import SERVER_LOG, Message
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.limit_language.limit_names import names_of_load
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.request_names import covers
@@ -64,7 +65,7 @@ def _long_waits(samples: Samples, info: RunInfo) -> Iterator[tuple[str, list[_Wa
     long_s = max(limit.value, BLOCKED_AFTER_S)
     subjects = [subject for kind, subject in map(split_tolerance, info.tolerate) if kind == _TOLERANCE and subject]
     for name in [samples.request] if samples.request else sorted(samples.store.evidence.unasked):
-        if name in samples.store.operations() and not any(covers(subject, name) for subject in subjects):
+        if name in names_of_load(samples.store) and not any(covers(subject, name) for subject in subjects):
             yield name, [wait for wait in _open_waits(samples, name, info) if wait.length_s > long_s]
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from swarmproof.core.message import SERVER_LOG, Message
 from swarmproof.core.units import NS_PER_S
+from swarmproof.judge.checks.performance.doubts import Caller, OfResends, Outcome, decide
 from swarmproof.judge.checks.performance.without_faults import limits_by_class, result_without_faults
 from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
 from swarmproof.judge.limit_language.limits import Limit, Result
@@ -87,9 +88,9 @@ def _result(
     if not requests + count:
         return Result(None, False, Message(f"{limit.left} was not measured: no request has ended"))
     ratio, least = count / (requests + count), certain.total() / max(requests + certain.total(), 1)
-    if limit.holds(ratio) != limit.holds(least):
-        ((doubt, number),) = doubtful.most_common(1)
-        return Result.unknown(limit, Message(f"{grouped(number)} of {plural(count, 'resend')} {doubt}"), ratio)
+    reading = OfResends(Outcome.of_figure(limit, ratio), ratio, limit, least, count, doubtful)
+    if why := decide(reading, Caller.FINAL).why:
+        return Result.unknown(limit, why, ratio)
     text = f"{limit.show(ratio)} ({grouped(count)} of {plural(requests + count, 'attempt')})"
     if limit.holds(ratio):
         return Result(ratio, True, Message(text))

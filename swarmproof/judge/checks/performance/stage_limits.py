@@ -5,7 +5,7 @@ server froze in would have only quick ones.
 """
 
 import math
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
 import numpy as np
@@ -15,7 +15,8 @@ from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.judge.checks.load.deviations import MAX_MISSING_SHARE
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import times_in
-from swarmproof.judge.limit_language.limits import Limit, Result
+from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.wording import grouped, plural
 from swarmproof.records.breakdown.stage_period import StagePeriod
 from swarmproof.records.measurements.bursts import Ending
@@ -31,25 +32,20 @@ _MAX_POINTS: Final = 10_000
 _TIMED: Final = (Ending.SUCCEEDED, Ending.FAILED, Ending.NO_RESPONSE)
 
 
-def why_stage_was_cut(limit: Limit) -> Message | None:
-    if limit.stage is None or not limit.stage.is_cut:
+def why_stage_was_cut(limit: Limit, *, is_missed: bool) -> Message | None:
+    """A part of a stage can miss a limit, but cannot meet one, or show that a total was not reached."""
+    if limit.stage is None or not limit.stage.is_cut or (is_missed and not limit.awaits_total):
         return None
     text = f"only a part of stage {limit.stage.number} ran, until {limit.stage.step.end_s:.1f} s"
     return Message(text, "let the load run to the end of that stage")
 
 
-def unless_cut(limit: Limit, result: Result) -> Result:
-    """A part of a stage can miss a limit, but cannot meet one, or show that a total was not reached."""
-    is_open = result.holds or (result.holds is False and (limit.awaits_total or result.measured is None))
-    return Result.unknown(limit, why, result.measured) if is_open and (why := why_stage_was_cut(limit)) else result
-
-
-def why_stage_was_spared(stage: StagePeriod, load: LoadInfo, of_run: Message | None) -> Message | None:
-    """Return why the server did not get the stage's rate. `of_run` says so for the whole run.
+def why_load_was_spared(stage: StagePeriod | None, load: LoadInfo, of_run: Message | None) -> Message | None:
+    """Return why the server did not get its rate, or that of a stage. `of_run` says so for the whole run.
 
     An overload in a later stage does not concern a stage that got its rate.
     """
-    if (arrivals := stage.arrivals()) is None:
+    if stage is None or (arrivals := stage.arrivals()) is None:
         return of_run
     asked, sent = arrivals
     beyond_allowed = (1 - MAX_MISSING_SHARE) * asked - sent
@@ -60,42 +56,56 @@ def why_stage_was_spared(stage: StagePeriod, load: LoadInfo, of_run: Message | N
     return None if held_back <= set(stage.schedules) else of_run
 
 
-def why_later_ends_may_miss(samples: Samples, tolerated_s: float) -> Message | None:
+def why_later_ends_may_miss(samples: Samples, tolerated_s: Callable[[float], float]) -> Message | None:
     """Return why a limit is unknown; None if it also holds with what was still running at the end of its stage.
 
-    `tolerated_s` is how much of the users' time in the stage a percentile leaves out.
+    `tolerated_s` returns how much of the users' time a percentile leaves out in a period of a given length.
     """
-    limit, info = samples.limit, samples.info
+    limit, info, stage = samples.limit, samples.info, samples.limit.stage
     is_of_waits = limit.is_upper and not (info and (info.kind == METRIC or not info.is_time))
-    if limit.stage is None or not is_of_waits or not (limit.bounds_waits or limit.statistic.is_ratio):
+    if stage is None or not is_of_waits or not (limit.bounds_waits or limit.statistic.is_ratio):
         return None
-    first, stop = limit.stage.seconds
-    if not (last := [window for window in samples.windows() if window.stretches[-1][1] == stop]):
+    if not (last := [window for window in samples.windows() if window.stretches[-1][1] == stage.seconds[1]]):
         return None  # the limit's phase is over before the stage is
-    end_s = limit.stage.span.end_s
-    running = _running_at(samples, stop, end_s)
-    noun = "block" if info else "task" if samples.task else "request"
-    step = "add a stage at the same level, in which they can end, and limit that one too"
+    running = _running_at(samples, stage.seconds[1], stage.span.end_s)
     if limit.statistic.is_ratio:
-        bad = sum(_bad_among(samples, at_s, end_s) for at_s in running)
-        total = sum(times.total for times in running.values())
-        if bad and not limit.holds((_bad_outcomes(last[-1]) + bad) / (_size(last[-1]) + total)):
-            return Message(f"up to {plural(bad, noun)} began before the stage's end and failed after it", step)
-        return None
-    later = merge(list(running.values()))
+        text = _later_failures(last[-1], stage, running)
+    else:
+        text = _later_times(last[-1], stage, running, tolerated_s(stage.step.length_s))
+    return (
+        Message(text, "add a stage at the same level, in which they can end, and limit that one too") if text else None
+    )
+
+
+def _noun(samples: Samples) -> str:
+    return "block" if samples.info else "task" if samples.task else "request"
+
+
+def _later_failures(last: Samples, stage: StagePeriod, running: Mapping[int, Histogram]) -> str:
+    """Describe those that failed after the stage, if they would miss the limit in its `last` window."""
+    bad = sum(_bad_among(last, at_s, stage.span.end_s) for at_s in running)
+    total = sum(times.total for times in running.values())
+    if not bad or last.limit.holds((_bad_outcomes(last) + bad) / (_size(last) + total)):
+        return ""
+    return f"up to {plural(bad, _noun(last))} began before the stage's end and failed after it"
+
+
+def _later_times(last: Samples, stage: StagePeriod, running: Mapping[int, Histogram], tolerated_s: float) -> str:
+    """Describe the slow ones that ended after the stage, if they would miss the limit in its `last` window."""
+    limit, later = last.limit, merge(list(running.values()))
     if not (slow := later.above(limit.value * US_PER_S)).total:
-        return None
-    own = merge([times_in(samples, *stretch) for stretch in last[-1].stretches])
+        return ""
+    own = merge([times_in(last, *stretch) for stretch in last.stretches])
     # A user that waits sends nothing else, so a long wait is also weighed by its part of the stage.
-    waited_s = 0.0
+    waited_s, (first, stop) = 0.0, stage.seconds
     for at_s, times in running.items():
-        after_s = at_s + 1 - end_s
+        after_s = at_s + 1 - stage.span.end_s
         long = times.above((after_s + max(limit.value, BLOCKED_AFTER_S)) * US_PER_S)
         waited_s += min(long.sum_us / US_PER_S - long.total * after_s, long.total * (stop - first))
-    if limit.holds(samples.figure_of(merge([own, later]))) and waited_s <= tolerated_s:
-        return None
-    text = f"{plural(slow.total, noun)} began before the stage's end, and took up to {slow.max_us / US_PER_S:.1f} s"
-    return Message(f"{text}, which counts in a later stage", step)
+    if limit.holds(last.figure_of(merge([own, later]))) and waited_s <= tolerated_s:
+        return ""
+    began = f"{plural(slow.total, _noun(last))} began before the stage's end"
+    return f"{began}, and took up to {slow.max_us / US_PER_S:.1f} s, which counts in a later stage"
 
 
 def _running_at(samples: Samples, stop: int, end_s: float) -> dict[int, Histogram]:
@@ -105,7 +115,8 @@ def _running_at(samples: Samples, stop: int, end_s: float) -> dict[int, Histogra
         values, end = samples.info.values(), (store.metrics.extent or (0, 0))[1]
         longest_s = max((part.maximum for part in (values.complete, values.incomplete) if part.count), default=0.0)
     else:
-        longest_s, end = store.histogram(samples.request).max_us / US_PER_S, max(store.seconds(), default=0) + 1
+        longest_s = store.histogram(samples.request).max_us / US_PER_S
+        end = max(seconds_with_requests(store), default=0) + 1
     found = {
         at_s: max(_too_long(samples, at_s, end_s), _sent_before(samples, at_s, end_s), key=lambda times: times.total)
         for at_s in range(stop, min(math.ceil(end_s + longest_s), end))

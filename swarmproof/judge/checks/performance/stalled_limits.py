@@ -168,9 +168,15 @@ def times_in(samples: Samples, first: int, stop: int) -> Histogram:
 
 
 def why_stalls_may_explain(
-    samples: Samples, measured: float | None, figure: Callable[[Samples], float | None] = Samples.figure
+    samples: Samples, measured: float | None, figure: Callable[[Samples], float | None], delays: Delays | None
 ) -> Message | None:
-    """Return why a limit that `measured` misses is undecided; None if it would have been missed anyway."""
+    """Return why a limit that `measured` misses is undecided; None if it would have been missed anyway.
+
+    With `delays`, only these are tried, in one pass. The message then does not say which of them explains the miss.
+    """
+    if delays is not None:
+        is_explained = measured is not None and _met_without(samples, delays, measured, figure) is not None
+        return Message("the load generator's own delays could explain that") if is_explained else None
     limit, stalls, load = samples.limit, samples.store.evidence.stalls, samples.store.span()
     if measured is None:
         text = "no request ended in that period, in which the load generator stalled"
@@ -208,17 +214,3 @@ def figures_with_and_without(
         return None
     measured, best = samples.figure(), estimate.figure()
     return None if measured is None or best is None else (measured, best)
-
-
-def is_excused(
-    store: LatencyStore,
-    limit: Limit,
-    stretches: Sequence[Stretch],
-    load: Span | None = None,
-    delays: Delays = Delays.ALL,
-) -> bool:
-    """Whether a limit that is missed in these seconds might have been met without the generator's delays."""
-    samples = Samples.of(store, limit, stretches, load)
-    if samples is None or (measured := samples.figure()) is None:
-        return False
-    return _met_without(samples, delays, measured, Samples.figure) is not None

@@ -141,27 +141,32 @@ class EmptyArrivals(NamedTuple):
 
 def empty_arrivals(store: LatencyStore, info: RunInfo, stage: Stretch | None = None) -> Iterator[EmptyArrivals]:
     """Yield those that the user does not tolerate. In a rate of requests, a task that sends none uses no arrival."""
-    measured = store.measured()
-    runs = measured.task_runs
     for group in (group for group in info.load.profile.groups if group.rate_counts == TASKS):
-        rows = []
-        for name in (name for name in group.classes if name not in group.unscheduled):
-            sources = _runs_of_arrivals(group, runs.sources(name))
-            is_missing = store.evidence.load.is_attributed(name) and not is_tolerated(info, EMPTY_TOLERANCE, name)
-            arrivals, empty = sum(measured.restricted_to(sources, of=runs).outcomes(*_period(stage))), Counter[str]()
-            for source in sources if is_missing else ():
-                arrivals += (empty_runs := _empty_runs(measured, source, stage))
-                if not store.evidence.load.classes[name].only_interrupts(task := split_operation(source[1])[1]):
-                    empty[task] += empty_runs
-            tasks = [task for task, count in empty.most_common() if task and count]
-            # The check `load` judges those for which a queue had no row.
-            account = store.evidence.load.classes.get(name) or ClassAccount()
-            rowless = min(account.empty_for_queues, sum(_total(use.misses, stage) for use in account.queues.values()))
-            rows.append(
-                EmptyArrivals(name, max(empty.total() - rowless, 0), arrivals, tasks, bool(info.load.worker_counts))
-            )
+        rows = [
+            _arrivals_of(store, info, group, name, stage) for name in group.classes if name not in group.unscheduled
+        ]
         if sum(row.empty for row in rows) > MAX_MISSING_SHARE * sum(row.arrivals for row in rows):
             yield from (row for row in rows if row.empty)
+
+
+def _arrivals_of(
+    store: LatencyStore, info: RunInfo, group: LoadGroup, name: str, stage: Stretch | None
+) -> EmptyArrivals:
+    """Count the arrivals of one class, and those of them that were empty."""
+    measured = store.measured()
+    runs = measured.task_runs
+    sources = _runs_of_arrivals(group, runs.sources(name))
+    is_missing = store.evidence.load.is_attributed(name) and not is_tolerated(info, EMPTY_TOLERANCE, name)
+    arrivals, empty = sum(measured.restricted_to(sources, of=runs).outcomes(*_period(stage))), Counter[str]()
+    for source in sources if is_missing else ():
+        arrivals += (empty_runs := _empty_runs(measured, source, stage))
+        if not store.evidence.load.classes[name].only_interrupts(task := split_operation(source[1])[1]):
+            empty[task] += empty_runs
+    tasks = [task for task, count in empty.most_common() if task and count]
+    # The check `load` judges those for which a queue had no row.
+    account = store.evidence.load.classes.get(name) or ClassAccount()
+    rowless = min(account.empty_for_queues, sum(_total(use.misses, stage) for use in account.queues.values()))
+    return EmptyArrivals(name, max(empty.total() - rowless, 0), arrivals, tasks, bool(info.load.worker_counts))
 
 
 def _empty_runs(store: LatencyStore, source: Source, stage: Stretch | None) -> int:

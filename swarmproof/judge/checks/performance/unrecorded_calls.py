@@ -20,21 +20,31 @@ def why_raised_calls_may_miss(samples: Samples) -> Message | None:
     if samples.task or (account and not account.raised_calls and evidence.custom.isdisjoint(account.requests)):
         return None  # a call that raises is part of its task's outcome and time
     if limit.statistic.counts_failures and (evidence.custom or account):
-        # The figure of all requests already includes the unreported calls, as does that of the only class with any.
-        missing = evidence.raised_calls(CallFailure.POSSIBLY_COUNTED, *(() if samples.raised else UNREPORTED))
-        possible = evidence.raised_calls(CallFailure.POSSIBLE)
-        for window in samples.windows():
-            further, doubtful = window.total_of(missing), window.total_of(possible)
-            worst = window.fail_ratio(further, among_successes=doubtful) if further or doubtful else None
-            if worst is not None and not limit.holds(worst):
-                calls = plural(further + doubtful, "call")
-                return Message(f"its failures may lack {calls} that raised an exception", _REPORT_THEM)
-    if limit.bounds_waits and (timeouts := evidence.raised_calls(CallFailure.TIMEOUT)):
-        allowed = limit.statistic.ignored_share
-        for window in samples.windows():
-            count, times = window.total_of(timeouts), window.times
-            if count and times.above(limit.value * 1e6).total + count > allowed * (times.total + count):
-                return Message(f"{plural(count, 'call')} failed after a wait that was not recorded", _REPORT_THEM)
+        return _why_failures_are_missing(samples)
+    return _why_times_are_missing(samples) if limit.bounds_waits else None
+
+
+def _why_failures_are_missing(samples: Samples) -> Message | None:
+    evidence = samples.store.evidence
+    # The figure of all requests already includes the unreported calls, as does that of the only class with any.
+    missing = evidence.raised_calls(CallFailure.POSSIBLY_COUNTED, *(() if samples.raised else UNREPORTED))
+    possible = evidence.raised_calls(CallFailure.POSSIBLE)
+    for window in samples.windows():
+        further, doubtful = window.total_of(missing), window.total_of(possible)
+        worst = window.fail_ratio(further, among_successes=doubtful) if further or doubtful else None
+        if worst is not None and not samples.limit.holds(worst):
+            calls = plural(further + doubtful, "call")
+            return Message(f"its failures may lack {calls} that raised an exception", _REPORT_THEM)
+    return None
+
+
+def _why_times_are_missing(samples: Samples) -> Message | None:
+    limit, timeouts = samples.limit, samples.store.evidence.raised_calls(CallFailure.TIMEOUT)
+    for window in samples.windows() if timeouts else ():
+        count, times = window.total_of(timeouts), window.times
+        slow = times.above(limit.value * 1e6).total
+        if count and slow + count > limit.statistic.ignored_share * (times.total + count):
+            return Message(f"{plural(count, 'call')} failed after a wait that was not recorded", _REPORT_THEM)
     return None
 
 

@@ -50,6 +50,7 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo, read_run_info, update_run_info
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 lazy from swarmproof.load.control.abort_thresholds import Watch
+lazy from swarmproof.load.extension.abort_checks import AbortChecks
 lazy from swarmproof.load.monitoring.metrics import serve
 lazy from swarmproof.report.pages.locust_sections import locust_sections
 
@@ -79,7 +80,7 @@ class Commander(RunExtension):
         self._stopper: Any = None  # the greenlet that is stopping it
         self._reset = StatisticsReset()
         self._home = RunHome(environment.parsed_options)
-        self._watch: Watch | None = None
+        self._aborts: AbortChecks | None = None
         self._conclusion = Conclusion(environment)
         self._errors = ErrorReports(environment, self._end_after_error)
         self._shutdown = Shutdown(environment, self._records, self._conclusion)
@@ -236,7 +237,7 @@ class Commander(RunExtension):
         thresholds.note(run, self.limits)
         tolerances.store(run, options)
         labels.store(run, options)
-        self._watch = _watch_for_aborts(run)
+        self._aborts = AbortChecks(watch, self._abort) if (watch := _watch_for_aborts(run)) else None
         self._records.begin(run)
         return True
 
@@ -286,8 +287,8 @@ class Commander(RunExtension):
         if not self.is_recording or self.run is None:
             return
         self._records.note_start(start_ns)
-        if self._watch:
-            self._watch.load = LoadInfo(start_ns=start_ns)
+        if self._aborts:
+            self._aborts.watch.load = LoadInfo(start_ns=start_ns)
         if self.environment.reset_stats and not self._is_warming_up:  # Locust waits only briefly for its workers
             self._records.end_warm_up(start_ns)
 
@@ -335,17 +336,19 @@ class Commander(RunExtension):
     # The end of a test.
 
     def _abort_if_missed(self) -> None:
-        if self._watch is None or self._records.ending.stopping_ns:
+        if self._aborts is None or self._records.ending.stopping_ns:
             return
         now_ns = time.monotonic_ns()
-        self._watch.load |= LoadInfo(profile=self._records.profile)
-        self._watch.note_level(level_of(self.environment, self.offered.rate, now_ns), now_ns)
+        self._aborts.watch.load |= LoadInfo(profile=self._records.profile)
+        self._aborts.watch.note_level(level_of(self.environment, self.offered.rate, now_ns), now_ns)
         if self._records.ending.aborted or self._is_warming_up:
             return
         store = self.store.measured()
         begin_ns = store.start_ns or self.start_ns
-        missed = self._watch.missed(store, now_ns, begin_ns, has_workers=self.is_master)
-        if missed:
+        self._aborts.start(store, now_ns, begin_ns, has_workers=self.is_master)
+
+    def _abort(self, missed: str) -> None:
+        if not (self._records.ending.aborted or self._records.ending.stopping_ns):
             self._records.ending.aborted = missed
             logger.error("aborting the run because %s", missed)
             self._end_early()
@@ -376,6 +379,8 @@ class Commander(RunExtension):
     def _on_test_stopping(self, **_: Any) -> None:
         self._starter, self._stopper = None, gevent.getcurrent() if self.environment.web_ui else None
         self._planned.cancel()
+        if self._aborts:
+            self._aborts.cancel()
         if self.run and not self._records.ending.stopping_ns:
             self._reset.observe(self.run, self.start_ns)
         # Ctrl-C in a terminal also reaches the workers of `--processes`, which may be quicker.

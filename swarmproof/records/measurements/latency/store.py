@@ -15,12 +15,7 @@ from swarmproof.records.measurements.histogram import Histogram, checked
 from swarmproof.records.measurements.latency.figures import ALWAYS, LatencyFigures
 from swarmproof.records.measurements.latency.files import clock_of, load_of_run, read_run
 from swarmproof.records.measurements.latency_pages import Row
-from swarmproof.records.measurements.latency_recorder import (
-    OK,
-    Delta,
-    joined,
-    listeners_in,
-)
+from swarmproof.records.measurements.latency_recorder import OK, Delta, joined, listeners_in
 from swarmproof.records.measurements.metric_store import MetricStore
 from swarmproof.records.measurements.refused_calls import UNNAMED, RefusedCalls
 from swarmproof.records.measurements.request_names import (
@@ -205,6 +200,10 @@ class LatencyStore(LatencyFigures):
         """Return each sender, or this one, with each operation that it has."""
         senders = self.rows.by_sender if sender is None else self.rows.by_sender.keys() & {sender}
         return [(one, operation) for one in senders for operation in self.rows.by_sender[one]]
+
+    def sources_of(self, operation: str) -> list[Source]:
+        """Return each sender that has this operation, with it."""
+        return [(sender, operation) for sender, sent in self.rows.by_sender.items() if operation in sent]
 
     def user_classes(self) -> list[str]:
         """Return the classes that had users."""

@@ -7,12 +7,7 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.records.rates import MAX_RATE_PER_S
 from swarmproof.running.search.capacity.bracket import GROWTH, RESOLUTION, Bracket
 from swarmproof.running.search.capacity.goal import FAULT_AT_S, Goal
-from swarmproof.running.search.capacity.loads import (
-    Stage,
-    level_text,
-    per_second,
-    run_stages,
-)
+from swarmproof.running.search.capacity.loads import Stage, level_text, per_second, run_stages
 from swarmproof.running.search.capacity.overload import WATCHED_HOLDS, Recovery, read_recovery, stages_for
 from swarmproof.running.search.capacity.sample_size import MIN_REQUESTS
 from swarmproof.running.search.capacity.step import Step, read_step
@@ -137,12 +132,7 @@ class Finder:
         step = read_step(Step(level, users, purpose, trial), goal, skipped_s, self.steps)
         if not self.steps and step.fail_ratio == 1 and step.failure:
             raise TargetError(f"no request succeeded at {level_text(goal, level)}: {step.failure}")
-        step.ceiling = self._ceiling(step)
-        if not goal.by_rate and step.throughput_per_s:  # users that think for long would take many steps to matter
-            step.growth = max(GROWTH, min(GROWTH**3, GROWTH * FIRST_RATE_PER_S / step.throughput_per_s))
-        if goal.faults and self._failover_s is None and step.passed and trial.result is not None:
-            times = [outage.recovery_s or outage.new_leader_s or 0 for outage in trial.result.outages]
-            self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
+        self._learn_from(step)
         if (longer_s := longer_hold_s(step, hold_s)) and step.size:
             step.doubt = f"{step.size.present} samples are too few to decide; it needs a longer step"
         elif step.has_stalled and not any(earlier.has_stalled for earlier in self.steps[-1:]):
@@ -154,6 +144,16 @@ class Finder:
         )
         self._series.say(f"     {step.outcome}, {delivered} {goal.outcome}{reason}")
         return step, longer_s
+
+    def _learn_from(self, step: Step) -> None:
+        """Set how far the next step may go, and how long it waits for a failover."""
+        goal, trial = self.goal, step.trial
+        step.ceiling = self._ceiling(step)
+        if not goal.by_rate and step.throughput_per_s:  # users that think for long would take many steps to matter
+            step.growth = max(GROWTH, min(GROWTH**3, GROWTH * FIRST_RATE_PER_S / step.throughput_per_s))
+        if goal.faults and self._failover_s is None and step.passed and trial.result is not None:
+            times = [outage.recovery_s or outage.new_leader_s or 0 for outage in trial.result.outages]
+            self._failover_s = math.ceil(1.5 * max(times, default=0)) + 1
 
     def _drain(self) -> None:
         """After an overload, wait until the lightest load passes again."""

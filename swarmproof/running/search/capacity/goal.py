@@ -7,7 +7,8 @@ from typing import Final, NamedTuple
 
 from swarmproof.faults.scheduling.schedule import FaultSpec, parse_fault
 from swarmproof.faults.variants import implementation
-from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX, why_merged
+from swarmproof.judge.checks.performance.doubts import Caller, OfLimit, Outcome, decide
+from swarmproof.judge.limit_language.limit_names import METRIC_PREFIX
 from swarmproof.judge.limit_language.limits import Limit, limit_table, read_limit
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
@@ -91,17 +92,7 @@ class Goal:
 def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
     """Errors: PlanError, TargetError."""
     plan = base.plan
-    of_queries = [limit for limit in plan.limits if query_named(limit, plan.queries)]
-    typed_stages = _of_stages(base, [read_limit(left, right) for left, right in typed_limits(wishes.thresholds)])
-    if typed_stages:
-        raise PlanError(f"--threshold '{typed_stages[0]}' names a stage, but a search has none; leave the stage out")
-    of_stages = _of_stages(base, [limit for limit in plan.limits if limit not in of_queries])
-    of_load = [limit for limit in plan.limits if limit not in (*of_queries, *of_stages)]
-    limits, notes = combine_limits(of_load, wishes.thresholds)
-    notes += [f"the plan's threshold '{limit}' is on a stage, and was left out" for limit in of_stages]
-    if typed := next((limit for limit in limits if query_named(limit, plan.queries)), None):
-        raise PlanError(f"--threshold '{typed}' is on a Prometheus query, which cannot limit a search")
-    notes += [f"the plan's threshold '{limit}' is on a Prometheus query, and was left out" for limit in of_queries]
+    limits, notes = _limits_of(base, wishes)
     if plan.fault:
         notes.append("the plan's own faults were left out; --fault gives the capacity under a fault")
     if wishes.by not in (None, "rate", "users"):
@@ -132,6 +123,29 @@ def read_goal(base: BasePlan, wishes: Wishes) -> Goal:
         raise PlanError(f"the load shape {script.shapes[0]} would override the search; set `abstract = True` in it")
     if base.profile.has_load_or_iterations:
         return _with_shares(goal, base.profile, wishes)
+    return _with_unit(goal, base, wishes)
+
+
+def _limits_of(base: BasePlan, wishes: Wishes) -> tuple[tuple[Limit, ...], list[str]]:
+    """Return the limits of the search, and notes on what it leaves out of the plan."""
+    plan = base.plan
+    of_queries = [limit for limit in plan.limits if query_named(limit, plan.queries)]
+    typed_stages = _of_stages(base, [read_limit(left, right) for left, right in typed_limits(wishes.thresholds)])
+    if typed_stages:
+        raise PlanError(f"--threshold '{typed_stages[0]}' names a stage, but a search has none; leave the stage out")
+    of_stages = _of_stages(base, [limit for limit in plan.limits if limit not in of_queries])
+    of_load = [limit for limit in plan.limits if limit not in (*of_queries, *of_stages)]
+    limits, notes = combine_limits(of_load, wishes.thresholds)
+    notes += [f"the plan's threshold '{limit}' is on a stage, and was left out" for limit in of_stages]
+    if typed := next((limit for limit in limits if query_named(limit, plan.queries)), None):
+        raise PlanError(f"--threshold '{typed}' is on a Prometheus query, which cannot limit a search")
+    notes += [f"the plan's threshold '{limit}' is on a Prometheus query, and was left out" for limit in of_queries]
+    return limits, notes
+
+
+def _with_unit(goal: Goal, base: BasePlan, wishes: Wishes) -> Goal:
+    """Choose what a script without `Load`s is searched by: users, requests or tasks."""
+    plan, script = base.plan, base.resolved.checked_defines
     counts = {key_of(name): value for name, value in plan.load.locust_options.items()}.get("rate_counts", "auto")
     if wishes.by == "users" and wishes.arrivals:
         raise PlanError("--arrivals needs a search by rate; leave out --by users")
@@ -205,7 +219,7 @@ def combine_limits(of_plan: Sequence[Limit], given: Sequence[str]) -> tuple[tupl
         # A step's size and its outcome come from the number of samples that are beyond the limit.
         has_bad_samples = statistic.is_ratio or statistic.is_ordered
         if has_bad_samples and not depends_on_faults and (limit.is_upper or is_number):
-            if merged := why_merged(limit.operation):
+            if merged := decide(OfLimit(Outcome.MET, None, limit), Caller.CAPACITY).why:
                 raise PlanError(f"the threshold '{limit}' can never pass: {merged.text}")
             limits.append(limit)
         elif limit in typed:

@@ -15,6 +15,7 @@ from swarmproof.running.plan.schema import Plan
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.series import Series
 from swarmproof.running.search.trial import Trial
+from swarmproof.running.search.variants import BasePlan
 
 #: The kernel's timestamps can halve a process's highest rate. Its own can only overstate a response time.
 KERNEL_TIMES_BELOW_PER_S: Final = 8000
@@ -31,6 +32,22 @@ def run_stages(
 ) -> Trial:
     """`users` carry an open load; in a closed one the levels are the users. Errors: OutOfTime, PlanError."""
     base = series.base
+    load = _load_table(base, goal, stages, users, warm_up_s)
+    values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
+    values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
+    if timed := goal.task_time_limits:  # a run times all runs of a task only for such a threshold
+        values["thresholds"] = as_written(
+            limit_table((one.left, one.right.removesuffix("abort").strip()) for one in timed)
+        )
+    # A collapse, or too many failures, fails the step.
+    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD, "failures"]))
+    if goal.faults:  # the light load before a fault is not meant to put writes at risk
+        values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
+    return series.run(label, values)
+
+
+def _load_table(base: BasePlan, goal: Goal, stages: Sequence[Stage], users: int, warm_up_s: float) -> dict[str, Any]:
+    """Return what a step changes in the plan's `[load]`. None removes a key."""
     load: dict[str, Any] = {"users": users, "spawn_rate": None, "warm_up": None, "stage": None, "rate": None}
     if warm_up_s and not goal.faults:  # a fault needs the seconds before it as its baseline
         load["warm_up"] = f"{warm_up_s:.3f}s"
@@ -53,17 +70,7 @@ def run_stages(
         steps = [[int(one.level), end_s - 0.1] for one, end_s in zip(stages, ends_s, strict=True)]
         load["env"] = base.values["load"].get("env", {}) | {"SWARMPROOF_USER_STEPS": json.dumps(steps)}
         load["locustfile"] = f"{base.values['load']['locustfile']},{_SHAPE}"
-    values = base.variant(f"{base.name}: {label}", goal.faults, sum(one.duration_s for one in stages), **load)
-    values.pop("thresholds", None)  # they apply to the measured seconds, which only the search knows
-    if timed := goal.task_time_limits:  # a run times all runs of a task only for such a threshold
-        values["thresholds"] = as_written(
-            limit_table((one.left, one.right.removesuffix("abort").strip()) for one in timed)
-        )
-    # A collapse, or too many failures, fails the step.
-    values["tolerate"] = list(dict.fromkeys([*values.get("tolerate", ()), OVERLOAD, "failures"]))
-    if goal.faults:  # the light load before a fault is not meant to put writes at risk
-        values["evidence"] = values.get("evidence", {}) | {"writes_before_kill": 0}
-    return series.run(label, values)
+    return load
 
 
 def _rate_text(stages: Sequence[Stage], share: float = 1.0) -> str:

@@ -257,10 +257,17 @@ class Result:
             outcome, colour = outcomes[recovery.recovers]
             yield Row(["overload", loads, outcome, *[NOT_CHECKED] * 4], recovery.trial, colour)
 
+    def _rounded(self, bounds: tuple[float, float, float] | None) -> tuple[float | None, ...]:
+        """Return the capacity, its lower and upper bound, and its uncertainty. A mere minimum lacks the last two."""
+        if bounds is None:
+            return None, None, None, None
+        lower, value, upper = bounds
+        above = (None, None) if self._at_least else (round(upper, 2), round(max(value - lower, upper - value), 2))
+        return round(value, 2), round(lower, 2), *above
+
     def _data(self, bounds: tuple[float, float, float] | None, breach: tuple[Step, Breach] | None) -> dict[str, Any]:
         goal, passing, recovery = self._goal, self._passing, self._finder.recovery
-        lower, value, upper = (round(one, 2) for one in bounds) if bounds else (None, None, None)
-        is_bounded = bounds is not None and not self._at_least
+        value, lower, upper, uncertainty = self._rounded(bounds)
         last, busiest = self._limiting_step(), self._busiest()
         waiting = step.waiting if (step := self._waiting_step()) else None
         return {
@@ -269,10 +276,8 @@ class Result:
             **({"classes_per_s": self._class_rates()} if goal.shares else {}),
             "requests_per_s": round(passing.requests_per_s, 2) if passing else None,
             "lower_per_s": lower,
-            "upper_per_s": upper if is_bounded else None,
-            "uncertainty_per_s": round(max(bounds[1] - bounds[0], bounds[2] - bounds[1]), 2)
-            if bounds and is_bounded
-            else None,
+            "upper_per_s": upper,
+            "uncertainty_per_s": uncertainty,
             "capacity_users": int(passing.level) if passing and not goal.by_rate else None,
             "confirmed": self._is_confirmed,
             "at_least": bounds is not None and self._at_least,

@@ -6,16 +6,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.core.lookups import reading_once
 from swarmproof.hops.waiting import Waiting
 from swarmproof.judge.checks.load.empty_feeds import empty_feeds
 from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, was_bottleneck
-from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
-from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
-from swarmproof.judge.checks.performance.evidence import why_unproven
-from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
-from swarmproof.judge.checks.performance.stalled_limits import Delays, is_excused
-from swarmproof.judge.limit_language.limits import Limit
-from swarmproof.judge.limit_language.selectors import expanded
+from swarmproof.judge.checks.performance.measuring import why_inapplicable
+from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.statistics import MIN
 from swarmproof.records.measurements.latency import RESPONSE
 from swarmproof.records.run.resources import ResourceReader
@@ -23,6 +19,7 @@ from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.running.search.capacity.bracket import GROWTH
+from swarmproof.running.search.capacity.doubts import StepLimits
 from swarmproof.running.search.capacity.goal import Goal
 from swarmproof.running.search.capacity.sample_size import SampleSize, sample_size
 from swarmproof.running.search.capacity.waiting import waiting_in
@@ -133,10 +130,10 @@ def contents_of(trial: Trial) -> Contents:
     return read_contents(RunDirectory(trial.directory))
 
 
+@reading_once()
 def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step]) -> Step:
     """Fill in what the run measured after its first `skipped_s`."""
-    result = step.trial.result
-    if result is None:
+    if step.trial.result is None:
         step.doubt = step.trial.error
         return step
     contents = contents_of(step.trial)
@@ -144,45 +141,18 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     span = store.span()
     start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
     window = Window(store, start, max(start, end), math.ceil(span.end_s) + 1)
-    step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
-    step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
-    step.breaches = list(window.breaches(goal, step.level if goal.by_rate else None))
-    step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
-    if (times := window.times()).total:
-        step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
-    step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
-    counted = list(step.breaches)
-    for limit in goal.limits if not step.breaches else ():
-        for one in expanded(store, limit) if limit.bounds_waits else ():
-            samples = Samples.of(store, one, [(start, window.until)], span)
-            if samples and (why := why_unproven(contents, samples)):
-                step.breaches.append(Breach(name_of(limit), why.text if one == limit else f"{one.left}: {why.text}"))
+    limits = StepLimits(goal, window, contents)
+    _read_figures(step, goal, window, earlier)
+    _read_failure(step, goal, contents)
+    _read_services(step, contents, start)
+    counted = list(window.breaches(goal, step.level if goal.by_rate else None))
+    step.breaches = list(counted or limits.unproven())
     unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
-    step.doubt = next(unfit, step.doubt)
-    step.doubt = step.doubt or _why_samples_are_doubtful(step, goal, window)
-    step.doubt = step.doubt or _why_redirects_matter(step, goal, window, contents)
-    step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
-    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.statistic.counts_failures)}
-    failures = sorted(contents.failures, key=lambda one: one.operation in expected)
-    step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
-    whole = Window(store, math.floor(span.begin_s), window.end, window.until)
-    quickest = ((one, whole.measure(replace(one, metric=MIN.name, window_s=None))) for one in goal.latency_limits)
-    step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
-    services = ResourceReader(contents.run, start * 10**9).read(contents.latency.end_ns)
-    step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}
-    step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
+    step.doubt = next(unfit, step.doubt) or limits.why_undecided(step.breaches)
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
     _read_feeds(step, goal, contents)
-    if step.breaches and (step.generator or not step.doubt):
-        has_stalled = bool(store.evidence.stalls.long(start, span.end_s))
-        delays, how = (Delays.ALL, "stalled") if has_stalled else (Delays.LATENESS, "was late by that much")
-        limits = (*goal.limits, goal.failure_limit)
-        excused = {name_of(limit) for limit in limits if _is_excused(window, limit, delays)}
-        if all(breach in counted and breach.limit in excused for breach in step.breaches):
-            step.has_stalled = True
-            step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
-    step.measured_s = max(1.0, span.end_s - start)
+    _read_delays(step, limits, counted)
     if step.breaches == counted and not step.doubt:  # a hang, a crash or a wrong reply needs no further requests
         step.size = sample_size(window, goal, counted)
     step.estimate = _estimate(step, goal)
@@ -192,33 +162,44 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     return step
 
 
-def _is_excused(window: Window, limit: Limit, delays: Delays) -> bool:
-    """Whether the generator's delays can explain the miss; for `*`, that of every name."""
-    missed = [one for one, value in window.figures(limit) if not one.holds(value)] or [limit]
-    stretches, span = [(window.start, window.until)], window.store.span()
-    return all(is_excused(window.store, one, stretches, span, delays) for one in missed)
+def _read_figures(step: Step, goal: Goal, window: Window, earlier: Sequence[Step]) -> None:
+    span = window.store.span()
+    step.measured_s = max(1.0, span.end_s - window.start)
+    step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
+    step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
+    step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
+    if (times := window.times()).total:
+        step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
+    step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
+    step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
+    whole = replace(window, start=math.floor(span.begin_s))
+    quickest = ((one, whole.measure(replace(one, metric=MIN.name, window_s=None))) for one in goal.latency_limits)
+    step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
 
 
-def _why_samples_are_doubtful(step: Step, goal: Goal, window: Window) -> str:
-    """Return why samples that may belong to a class or task leave the step undecided; "" if it has failed anyway."""
-    doubts = {}
-    for limit in goal.limits:
-        samples = Samples.of(window.store, limit, [(window.start, window.until)], window.store.span())
-        if samples and samples.selection and (why := why_doubtful_samples_may_decide(samples, samples.figure())):
-            doubts[name_of(limit)] = f"{limit.left} is unknown: {why.text}"
-    return "" if any(breach.limit not in doubts for breach in step.breaches) else next(iter(doubts.values()), "")
+def _read_failure(step: Step, goal: Goal, contents: Contents) -> None:
+    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.statistic.counts_failures)}
+    failures = sorted(contents.failures, key=lambda one: one.operation in expected)
+    step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
 
 
-def _why_redirects_matter(step: Step, goal: Goal, window: Window, contents: Contents) -> str:
-    """Return why requests that ended on another page leave the step undecided; "" if it has failed anyway."""
-    store, doubts = window.store, {}
-    for limit in (*goal.limits, goal.failure_limit):
-        for one in expanded(store, limit):
-            samples = Samples.of(store, one, [(window.start, window.until)], store.span())
-            if samples and (why := why_redirects_may_decide(samples, contents.info)):
-                doubts[name_of(limit)] = doubts[name_of(one)] = f"{one.left} is unknown: {why.text}"
-    has_failed = any(breach.limit not in doubts for breach in step.breaches)
-    return "" if has_failed else next(iter(doubts.values()), "")
+def _read_services(step: Step, contents: Contents, start_s: int) -> None:
+    services = ResourceReader(contents.run, start_s * 10**9).read(contents.latency.end_ns)
+    step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}
+    step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
+
+
+def _read_delays(step: Step, limits: StepLimits, counted: Sequence[Breach]) -> None:
+    """Note whether the generator's delays can explain every breach. They explain only those that were `counted`."""
+    if not step.breaches or (step.doubt and not step.generator):
+        return
+    store = limits.window.store
+    has_stalled = bool(store.evidence.stalls.long(limits.window.start, store.span().end_s))
+    delays, how = (Delays.ALL, "stalled") if has_stalled else (Delays.LATENESS, "was late by that much")
+    excused = limits.excused(delays)
+    if all(breach in counted and breach.limit in excused for breach in step.breaches):
+        step.has_stalled = True
+        step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
 
 
 def _read_verdict(step: Step, contents: Contents) -> None:

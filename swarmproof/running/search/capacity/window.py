@@ -43,6 +43,19 @@ class Breach(NamedTuple):
     text: str
 
 
+#: How many requests succeeded, failed and went unanswered.
+type _Counts = tuple[int, int, int]
+
+
+class _FailureLimits(NamedTuple):
+    """The limits on failures: those on all requests, and those on a request name, a class, or both."""
+
+    general: list[Limit]
+    by_name: dict[str, list[Limit]]
+    by_class: dict[str, list[Limit]]
+    by_source: dict[tuple[str, str], list[Limit]]
+
+
 @dataclass(frozen=True)
 class Window:
     """The monotonic seconds [start, end) give the throughput. Latencies count until `until`, which may be later."""
@@ -94,8 +107,8 @@ class Window:
         ok, failed, unknown = self._counts(self._requests)
         return (failed + unknown) / (ok + failed + unknown) if failed + unknown else 0.0
 
-    def _counts(self, names: Sequence[str]) -> tuple[int, int, int]:
-        """How many requests succeeded, failed and went unanswered. Of events with a time of 0, only failures count.
+    def _counts(self, names: Sequence[str]) -> _Counts:
+        """Count the requests of these names. Of events with a time of 0, only failures count.
 
         A call that a circuit breaker refused has failed. One without a name may have had any.
         """
@@ -159,35 +172,44 @@ class Window:
 
         Also return how many requests failed outside that remainder.
         """
-        by_name: dict[str, list[Limit]] = {}
-        by_class: dict[str, list[Limit]] = {}
-        ratios = [limit for limit in goal.limits if limit.statistic.is_ratio]
-        by_source: dict[tuple[str, str], list[Limit]] = {}
-        for limit, one in ((ratio, named) for ratio in ratios for named in expanded(self.store, ratio)):
-            if (selection := selection_of(self.store, one.operation)) is None:
-                by_name.setdefault(find_request(self.store, one.operation) or "", []).append(limit)
-            elif selection.request:
-                by_source.setdefault((selection.selector.user_class, selection.request), []).append(limit)
-            elif selection.selector.user_class and not (selection.is_task or selection.selector.name):
-                by_class.setdefault(selection.selector.user_class, []).append(limit)
+        limits = self._failure_limits(goal)
+        by_name = limits.by_name
         apart = [name for name in self._requests if name in by_name or any(covers(one, name) for one in goal.tolerated)]
-        others = [name for name in self._requests if name not in apart]
+        others = sorted(set(self._requests).difference(apart))
         parts = [(self._counts([name]), by_name[name], name) for name in apart if name in by_name]
         rest, allowed = self._counts(others), sum(self._counts(apart)[1:])
-        for name in dict.fromkeys([*by_class, *(sender for sender, _ in by_source)]):
-            if not (view := self.store.of_class(name)):
-                continue
-            window, own = replace(self, store=view), [request for sender, request in by_source if sender == name]
-            parts += [(window._counts([one]), by_source[name, one], f"{one} of {name}") for one in own]
-            if name in by_class:
-                counts = window._counts([one for one in others if one not in own])
-                parts.append((counts, by_class[name], f"the requests of {name}"))
-            counts = window._counts([one for one in others if name in by_class or one in own])
-            rest = (max(0, rest[0] - counts[0]), rest[1] - counts[1], rest[2] - counts[2])
-            allowed += sum(counts[1:])
-        general = [limit for limit in ratios if limit.operation is None]
-        parts.insert(0, (rest, general, "the other requests" if apart or by_class or by_source else "the requests"))
+        for name in dict.fromkeys([*limits.by_class, *(sender for sender, _ in limits.by_source)]):
+            if view := self.store.of_class(name):
+                of_class, counts = replace(self, store=view)._parts_of_class(name, limits, others)
+                parts += of_class
+                rest = (max(0, rest[0] - counts[0]), rest[1] - counts[1], rest[2] - counts[2])
+                allowed += sum(counts[1:])
+        has_parts = apart or limits.by_class or limits.by_source
+        parts.insert(0, (rest, limits.general, "the other requests" if has_parts else "the requests"))
         return [breach for part in parts for breach in _failures(*part)], allowed
+
+    def _failure_limits(self, goal: Goal) -> _FailureLimits:
+        ratios = [limit for limit in goal.limits if limit.statistic.is_ratio]
+        found = _FailureLimits([limit for limit in ratios if limit.operation is None], {}, {}, {})
+        for limit, one in ((ratio, named) for ratio in ratios for named in expanded(self.store, ratio)):
+            if (selection := selection_of(self.store, one.operation)) is None:
+                found.by_name.setdefault(find_request(self.store, one.operation) or "", []).append(limit)
+            elif selection.request:
+                found.by_source.setdefault((selection.selector.user_class, selection.request), []).append(limit)
+            elif selection.selector.user_class and not (selection.is_task or selection.selector.name):
+                found.by_class.setdefault(selection.selector.user_class, []).append(limit)
+        return found
+
+    def _parts_of_class(
+        self, name: str, limits: _FailureLimits, others: Sequence[str]
+    ) -> tuple[list[tuple[_Counts, list[Limit], str]], _Counts]:
+        """In the window of one class: return what its limits check, and how many of the `others` that covers."""
+        own = dict.fromkeys(request for sender, request in limits.by_source if sender == name)
+        parts = [(self._counts([one]), limits.by_source[name, one], f"{one} of {name}") for one in own]
+        if name not in limits.by_class:
+            return parts, self._counts([one for one in others if one in own])
+        rest = self._counts([one for one in others if one not in own])
+        return [*parts, (rest, limits.by_class[name], f"the requests of {name}")], self._counts(others)
 
     def growth(self) -> float:
         """By how many seconds per second the median of some request name rises steadily; 0 if none does."""
@@ -199,7 +221,7 @@ class Window:
         return max((_growth(parts, starts[-1] - starts[0]) for parts in thirds), default=0.0)
 
 
-def _failures(counts: tuple[int, int, int], limits: Sequence[Limit], what: str) -> Iterator[Breach]:
+def _failures(counts: _Counts, limits: Sequence[Limit], what: str) -> Iterator[Breach]:
     """Check failed and unanswered requests together against the loosest of `limits`, or the default."""
     ok, failed, unknown = counts
     total = ok + failed + unknown or 1
