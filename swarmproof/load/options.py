@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
-from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.startup.host_options import offer_further_hosts as offer_further_hosts  # noqa: PLC0414
 from swarmproof.load.startup.profiles import profile_of
@@ -463,4 +462,3 @@ def _register(parser: Any, **_: Any) -> None:
 
 guard_web_ui()
 update_clock_at_init()
-decode_config_files()

@@ -34,7 +34,6 @@ from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
 from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
-from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runtime.owners import follow_owners
 from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.setups.values import decode, hide_secrets
@@ -48,7 +47,6 @@ __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 guard_web_ui()
 secure_channel()
 update_clock_at_init()
-decode_config_files()
 
 
 class Feed:

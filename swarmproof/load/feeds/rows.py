@@ -101,7 +101,7 @@ def _objects(path: Path, given: Format) -> Iterator[tuple[int, bytes]]:
     if not count:
         raise FeedError(f"{path} has no rows" + (f" below line {header.line}; {IF_NO_HEADER}" if header else ""))
     below = f" below the header in line {header.line} (without a header, pass `columns`)" if header else ""
-    logger.info("%s: %d rows%s", path, count, below)
+    logger.info("%s: %d %s%s", path, count, "row" if count == 1 else "rows", below)
 
 
 def _table_objects(table: Table, path: Path) -> Iterator[tuple[int, bytes]]:

@@ -1,13 +1,12 @@
-"""`locust -f FILE --help` shows the options that FILE brings, ours among them.
+"""What must happen in `locust` before it reads its options, and so before it imports the locustfile.
 
-Locust prints its help before it imports the locustfile, so nothing in there can add to it. What comes earlier is
-gevent: when a program has it patch the standard library, it calls whom a distribution names as an entry point
-(`gevent.plugins.monkey.did_patch_all` in pyproject.toml). That is `prepare`. It looks at the command line, and does
-nothing but for `locust` with `--help`. There it waits until Locust looks for plugins, which it does when its parser can
-be had, and has the locustfile imported before that is built.
+`locust.conf` is read like every other file of a user, and `locust -f FILE --help` shows the options that FILE brings.
 
-Nothing is imported here but what every Python has loaded already. A Locust that does these things in another way shows
-its own options only.
+What comes that early is gevent: when a program has it patch the standard library, it calls whom a distribution names as
+an entry point (`gevent.plugins.monkey.did_patch_all` in pyproject.toml). That is `prepare`. It does nothing unless the
+program is `locust`. There it waits until Locust looks for plugins, which it does when its parser can be had.
+
+A Locust that does these things in another way reads its files itself, and shows its own options only.
 """
 
 import sys
@@ -15,30 +14,40 @@ from collections.abc import Sequence
 from types import ModuleType
 from typing import Any, Final
 
+lazy from swarmproof.load.locust_adapter.parsers import decode_config_files
+
 #: What Locust tries to import when the rest of it is there.
 _LAST_IMPORT: Final = "locust_plugins"
 
 
 def prepare(_event: object) -> None:
     """Called by gevent."""
-    if asks_for_help(sys.argv, sys.orig_argv):
-        sys.meta_path.insert(0, _WaitForPlugins())
+    if _is_locust(sys.argv, sys.orig_argv):
+        sys.meta_path.insert(0, _WaitForPlugins(wants_help=asks_for_help(sys.argv, sys.orig_argv)))
+
+
+def _is_locust(arguments: Sequence[str], of_python: Sequence[str]) -> bool:
+    """Whether this is `locust`, or `python -m locust`, whose name is not known yet."""
+    name = arguments[0].replace("\\", "/").rsplit("/", 1)[-1].removesuffix(".exe") if arguments else ""
+    return name == "locust" or (name == "-m" and "locust" in of_python)
 
 
 def asks_for_help(arguments: Sequence[str], of_python: Sequence[str]) -> bool:
-    """Whether this is `locust ... --help`, or `python -m locust ... --help`, whose name is not known yet."""
-    name = arguments[0].replace("\\", "/").rsplit("/", 1)[-1].removesuffix(".exe") if arguments else ""
-    is_locust = name == "locust" or (name == "-m" and "locust" in of_python)
-    return is_locust and not {"-h", "--help"}.isdisjoint(arguments[1:])
+    return _is_locust(arguments, of_python) and not {"-h", "--help"}.isdisjoint(arguments[1:])
 
 
 class _WaitForPlugins:
     """A finder of modules that finds none, and notes when a certain one is looked for."""
 
+    def __init__(self, *, wants_help: bool) -> None:
+        self._wants_help = wants_help
+
     def find_spec(self, name: str, _path: object = None, _target: ModuleType | None = None) -> None:
         if name == _LAST_IMPORT:
             sys.meta_path.remove(self)
-            _import_locustfiles_first()
+            decode_config_files()
+            if self._wants_help:
+                _import_locustfiles_first()
 
 
 def _import_locustfiles_first() -> None:

@@ -62,10 +62,7 @@ def after_parser_listeners(listener: Callable[[Any], None]) -> None:
 
 @functools.cache
 def decode_config_files() -> None:
-    """Make Locust read `locust.conf` and the file of `--config` like every other file of a user.
-
-    Plain `locust` reads them once before it imports the locustfile, and itself fails there on what is not UTF-8.
-    """
+    """Make Locust read `locust.conf` and the file of `--config` like every other file of a user."""
     from locust import argument_parser
 
     @around(argument_parser.LocustArgumentParser, "__init__")

@@ -56,9 +56,13 @@ def test_a_run_names_the_file_that_it_cannot_decode(tmp_path: Path, arguments: t
     assert line.endswith(f"{name} is not UTF-8 text: save it as UTF-8")
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("name", ["Feed", "FastHttpUser", "Load", "Ledger", "Metric", "setup", "user_number"])
-def test_plain_locust_reads_a_file_with_a_byte_order_mark(tmp_path: Path, name: str) -> None:
-    (tmp_path / "locust.conf").write_text(TEXTS["locust.conf"], "utf-8-sig")
-    (tmp_path / "idle.py").write_text(SCRIPT.format(name=name))
-    assert "users=7" in real_run(tmp_path, "idle.py", "-t", "1s", command="locust", rate=None).console
+@pytest.mark.further
+@pytest.mark.parametrize(
+    ("encoding", "shown"),
+    [("utf-8-sig", "users=7"), ("utf-16", "users=7"), ("cp1252", "locust.conf is not UTF-8 text: save it as UTF-8")],
+)
+def test_plain_locust_reads_the_file_or_names_it(tmp_path: Path, encoding: str, shown: str) -> None:
+    (tmp_path / "locust.conf").write_text(TEXTS["locust.conf"], encoding)
+    (tmp_path / "idle.py").write_text(SCRIPT.format(name="user_number"))
+    console = real_run(tmp_path, "idle.py", "-t", "1s", command="locust", rate=None).console
+    assert (shown in console, "UnicodeDecodeError" in console) == (True, False)
