@@ -150,7 +150,7 @@ class ValueCheck:
         # The edit that began last before a read is current. So is the one before it, until the last has ended.
         is_applied = ~is_read & (column(entries.outcomes, 0) != REFUSED)
         latest = np.maximum.accumulate(np.where(is_applied, np.arange(len(step)), -1))
-        previous, start = np.append(-1, latest)[np.maximum(latest, 0)], starts[register]
+        previous, start = np.concatenate(([-1], latest))[np.maximum(latest, 0)], starts[register]
 
         def shows(edit: Ints) -> Bools:  # a write comes first here even if it began later
             return np.asarray(is_read & (edit >= start) & (digest[edit] == digest) & (call_ns[edit] >= call_ns[start]))
