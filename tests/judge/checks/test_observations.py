@@ -17,6 +17,7 @@ from swarmproof.records.run.faults import append_fault
 from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.schema import parse_plan
 from tests.judge.checks.test_evidence import NOW, a_run, answered
@@ -68,7 +69,7 @@ def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind
     run.update_json("run.json", {"tolerate": [f"{name}{{other}}" for name in tolerance_names()]})
     verdict = judge(run)
     assert verdict.verdict == {"noted": "valid"}.get(rule.effect, rule.effect)
-    assert result_of(verdict.to_json()).colour != "valid"
+    assert result_of(StoredVerdict.from_json(verdict.to_json())).colour != "valid"
     # The tolerances of lost workers and of lag take no subject.
     mine = [name if name in (LOST_WORKERS_TOLERANCE, "lag") else f"{name}{{{subject}}}" for name in tolerance_names()]
     run.update_json("run.json", {"tolerate": mine})
@@ -88,7 +89,7 @@ def test_each_kind_has_its_effect_unless_its_subject_is_tolerated(tmp_path, kind
     ],
 )
 def test_failed_requests_are_no_clean_pass_unless_the_user_allowed_them(tmp_path, facts, is_clean):
-    result = result_of(judge(with_failures(tmp_path, **facts)).to_json())
+    result = result_of(StoredVerdict.from_json(judge(with_failures(tmp_path, **facts)).to_json()))
     assert (result.exit_code, result.colour == "valid") == (0, is_clean)
     assert ("185 of 225" in result.reason.partition("; ")[0]) != is_clean
 

@@ -9,6 +9,7 @@ from swarmproof.judge import INVALID, UNKNOWN, VALID, Verdict, judge
 from swarmproof.judge.run_events import run_events
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.text.lines import explanation_lines
 from swarmproof.workloads.queue import NAME as QUEUE
 
@@ -40,7 +41,8 @@ def test_what_is_missing_is_counted_and_no_cause_is_guessed(tmp_path: Path) -> N
     check = verdict.check("queue")
     assert (check.verdict, check.reason) == (INVALID, "2 of 3 acknowledged messages were never received")
     assert check.evidence.items() >= {"acknowledged_messages": 3, "lost_messages": 2, "lost_writes": 2}.items()
-    assert not explanation_lines(verdict.to_json()), "there was no failover, so quorum queues are no remedy"
+    stored = StoredVerdict.from_json(verdict.to_json())
+    assert not explanation_lines(stored), "there was no failover, so quorum queues are no remedy"
 
 
 @pytest.mark.parametrize("last", [("1", "ok"), (None, "fail"), (None, "info")])

@@ -9,6 +9,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.consistency import linearizability
 from swarmproof.judge.counterexamples.excerpts import END_CHARS, excerpts
 from swarmproof.judge.history import read_history
+from swarmproof.report.stored_verdict import ExampleOperation
 from swarmproof.report.wording import operation_line
 from tests.judge.build import append, get
 
@@ -27,4 +28,5 @@ def test_lists_with_the_same_end_are_shown_where_they_differ() -> None:
     example = linearizability.assess(Case(read_history([*writes, *reads]))).counterexample
     assert example is not None
     assert {value[:4] for value in re.findall(r'returned "(.*?)"', example["sentence"])} == {"x,y,", "y,x,"}
-    assert len({operation_line(one, END_CHARS + 1) for one in example["operations"] if one["op"] == "get"}) == 2
+    reads = [ExampleOperation.from_json(one) for one in example["operations"] if one["op"] == "get"]
+    assert len({operation_line(read, END_CHARS + 1) for read in reads}) == 2
