@@ -35,6 +35,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.file_list import write_file_list
 from swarmproof.records.tracking.call_outcomes import Delivery
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.topics.ledgers import ledgers_of
 
 BUDGET_CPU_S, VALUES_BUDGET_CPU_S, BUDGET_MB = 10, 15, 1000
@@ -181,7 +182,7 @@ class _Store:
 def _check(folder: str, truth: dict[str, int], *flags: str) -> tuple[float, float]:
     """Return the CPU seconds and peak megabytes of `swarmproof check`. Exits if a count is wrong."""
     cost = measure([*flags, "-m", "swarmproof", "check", folder], EXIT_INVALID)
-    found = ledgers_of(RunDirectory.open(folder).read_json(VERDICT_JSON))["orders"]
+    found = ledgers_of(StoredVerdict.from_json(RunDirectory.open(folder).read_json(VERDICT_JSON)))["orders"]
     if wrong := {what: found[what] for what, count in truth.items() if found[what] != count}:
         sys.exit(f"the verdict has other counts: {wrong}")
     return cost

@@ -209,16 +209,15 @@ def test_a_script_is_read_as_the_device_reads_it(script: str) -> None:
 
 def test_every_option_has_an_example_that_is_taken_and_a_reader_that_refuses() -> None:
     for fault in CATALOGUE.values():
-        assert set(fault.readers) == set(fault.options)
         for option in (one for one in fault.accepts if getattr(one, "encode", None)):  # a plan's list or table
             option.read(option.text(tomllib.loads(f"value = {option.example}")["value"]))
             with pytest.raises(ValueError, match=r"empty|table"):
                 option.text("")
-        for name, example in ((one.name, one.example) for one in fault.accepts if not getattr(one, "encode", None)):
-            fault.readers[name](example)
+        for option in (one for one in fault.accepts if not getattr(one, "encode", None)):
+            option.read(option.example)
             bad, words = (" ", "it is empty") if fault.name == "command" else ("no such value(", "no such value")
             with pytest.raises(ValueError, match=words):
-                fault.readers[name](bad)
+                option.read(bad)
 
 
 # What the gauntlet of our own cluster leaves out, and why.

@@ -6,6 +6,7 @@ from swarmproof.records.histories.operations import Operation, OperationLog
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages.key_history import key_history, zones_of
+from swarmproof.report.stored_verdict import Counterexample
 
 S = 10**9
 
@@ -51,7 +52,7 @@ def test_a_backward_zone_inside_a_forward_one_is_drawn_so(tmp_path: Path) -> Non
     run = run_with(tmp_path, STALE)
     operations = [{"id": 3, "client": 1, "op": "get", "key": "k", "out": "a", "call_s": 3.0, "return_s": 3.1}]
     operations += [{"id": 2, "client": 1, "op": "put", "key": "k", "value": "b", "call_s": 2.0, "return_s": 2.1}]
-    picture = key_history(read_contents(run), {"key": "k", "operations": operations})
+    picture = key_history(read_contents(run), Counterexample.from_json({"key": "k", "operations": operations}))
     assert picture.count('class="zone forward') == 1
     assert picture.count('class="zone backward') == 1
     assert ">a · " in picture
@@ -60,10 +61,10 @@ def test_a_backward_zone_inside_a_forward_one_is_drawn_so(tmp_path: Path) -> Non
 
 def test_a_history_that_is_gone_or_broken_gives_no_picture(tmp_path: Path) -> None:
     run = run_with(tmp_path, STALE)
-    example = {"key": "k", "operations": [{"id": 3, "client": 1, "call_s": 3.0}]}
+    example = Counterexample.from_json({"key": "k", "operations": [{"id": 3, "client": 1, "call_s": 3.0}]})
     assert key_history(read_contents(run), example)
     (run.operations_dir / "a.msgpack").write_bytes(b"\xc1noise" * 10)
     assert key_history(read_contents(run), example) == ""
     odd = {"key": "k", "operations": [{"call_s": "x"}]}
     for bad in ({}, {"key": 3}, {"key": "k", "operations": [3]}, odd):
-        assert key_history(read_contents(run), bad) == ""
+        assert key_history(read_contents(run), Counterexample.from_json(bad)) == ""

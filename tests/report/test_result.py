@@ -18,6 +18,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.report.text.printer import Printer
 from tests.report import made
 from tests.report.made import render_html
@@ -87,4 +88,5 @@ def test_the_console_ends_with_the_closing_block(invalid):
     ],
 )
 def test_zero_losses_are_stated_only_when_they_were_counted(losses, begins):
-    assert result_of({"verdict": "valid", "not_checked": [], "losses": losses}).lost.startswith(begins)
+    verdict = StoredVerdict.from_json({"verdict": "valid", "not_checked": [], "losses": losses})
+    assert result_of(verdict).lost.startswith(begins)

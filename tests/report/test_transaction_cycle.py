@@ -6,6 +6,7 @@ from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.transactions.check import assess
 from swarmproof.report.pages.timeline import timeline
 from swarmproof.report.pages.transaction_cycle import transaction_cycle
+from swarmproof.report.stored_verdict import Counterexample
 from tests.judge.transactions.agreement import judge_appends
 
 #: Each missed the other's write. What else they did proves nothing.
@@ -21,8 +22,7 @@ def texts(svg: str) -> list[str]:
 
 
 def test_each_transaction_leads_to_the_next_and_the_last_to_the_first() -> None:
-    example = assess(judge_appends(SKEWED)).counterexample
-    assert example is not None
+    example = Counterexample.from_json(assess(judge_appends(SKEWED)).counterexample)
     shown = texts(transaction_cycle(example))
     assert [text for text in shown if text.startswith("T")] == [
         "T0   client 0 at n1   0 to 10 ns",
@@ -35,8 +35,7 @@ def test_each_transaction_leads_to_the_next_and_the_last_to_the_first() -> None:
 
 def test_what_is_no_cycle_is_drawn_in_time() -> None:
     aborted = [Event(0, "txn", [["append", "a", 1]], 0, 10, "fail"), Event(1, "txn", [["r", "a", [1]]], 20, 21, "ok")]
-    example = assess(judge_appends(aborted)).counterexample
-    assert example is not None
+    example = Counterexample.from_json(assess(judge_appends(aborted)).counterexample)
     assert transaction_cycle(example) == ""
     assert [text for text in texts(timeline(example)) if "client" in text] == [
         "T0: append a 1   client 0",

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from swarmproof.report.stored_verdict import ExampleOperation
 from swarmproof.report.wording import client_and_node, operation_line
 
 
@@ -19,9 +20,9 @@ from swarmproof.report.wording import client_and_node, operation_line
     ],
 )
 def test_values_are_written_as_in_histories_and_not_as_in_python(operation: dict[str, Any], line: str) -> None:
-    assert operation_line(operation) == line
+    assert operation_line(ExampleOperation.from_json(operation)) == line
 
 
 def test_who_is_not_named_is_a_client() -> None:
-    assert client_and_node({"client": 0, "node": "n2"}) == "client 0 at n2"
-    assert client_and_node({"client": None}) == "a client"
+    assert client_and_node(ExampleOperation.from_json({"client": 0, "node": "n2"})) == "client 0 at n2"
+    assert client_and_node(ExampleOperation.from_json({"client": None})) == "a client"

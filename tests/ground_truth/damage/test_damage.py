@@ -15,6 +15,7 @@ from swarmproof.records.workloads import installed
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
 from swarmproof.report.result import result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.running.plan.schema import TARGET_KINDS
 from tests.ground_truth.damage import damages, runs
 from tests.ground_truth.damage.runs import Real, run_real
@@ -38,7 +39,7 @@ OF_FINAL_READS = {damages.drop_entry, damages.alter_entry, damages.fail_final_re
 
 
 def is_plain_valid(verdict: dict[str, Any]) -> bool:
-    result = result_of(verdict)
+    result = result_of(StoredVerdict.from_json(verdict))
     return (result.exit_code, result.colour) == (0, "valid")
 
 
