@@ -136,6 +136,7 @@ lint: setup
 	@$(BIN)/mypy examples/shop
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 	@$(BIN)/python -m scripts.privacy
+	@$(BIN)/python -m scripts.decisions
 
 SOAK_raft = $(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2 && \
 	$(BIN)/python -m pytest --job soak
