@@ -1,5 +1,6 @@
 """One function gives the five answers and the exit code, and every failure says what to do next."""
 
+import inspect
 import json
 import re
 import time
@@ -105,7 +106,7 @@ def test_only_one_module_changes_an_effect_and_only_one_chooses_the_exit_code():
 
 def test_every_kind_has_a_question_and_a_short_next_step():
     of_workloads = {name for spec in installed().values() for names in spec.claims.values() for name in names}
-    assert of_workloads | {check.__globals__["NAME"] for check in CHECKS} <= KINDS.keys()
+    assert of_workloads | {inspect.unwrap(check).__globals__["NAME"] for check in CHECKS} <= KINDS.keys()
     assert {name for kind in KINDS.values() for name in kind.causes} <= KINDS.keys()
     assert all(isinstance(kind.question, Question) and kind.meaning for kind in KINDS.values())
     steps = {name: [kind.remedy, kind.remedy_if_unknown] for name, kind in KINDS.items() if kind.effect != "noted"}
