@@ -47,7 +47,7 @@ def test_both_ends_of_a_range_count(tmp_path, limits, code):
 
 
 @pytest.mark.parametrize(
-    "limit", ["p99<250", "p99<250m", "max<1h", "fail_ratio<=100%", "fail_ratio<1", "rate>=0", "recovery<250"]
+    "limit", ["p99<250s", "p99<250m", "max<1h", "fail_ratio<=100%", "fail_ratio<1", "rate>=0", "recovery<250"]
 )
 def test_a_limit_that_could_not_have_been_missed_is_noted(tmp_path, limit):
     assert result(tmp_path, limit) == (0, {WEAK_THRESHOLD})
@@ -58,7 +58,32 @@ def test_an_ordinary_limit_passes_plainly(tmp_path, limit):
     assert result(tmp_path, limit) == (0, set())
 
 
-@pytest.mark.parametrize("limits", [{"fail_ratio": "< 5"}, {"p99": "< 250/s"}, {"rate": "> 95%"}, {"rate": "> 100ms"}])
+@pytest.mark.parametrize(
+    "left",
+    ["p95", "mean over 5s", "max{*}", "p95{GET /}", "p95{/}", "p95{request:a}", "p95{class:A, a}", "p95{task:A}"],
+)
+@pytest.mark.parametrize("right", ["< 500", "<=500 abort"])
+def test_a_response_time_without_a_unit_is_refused_with_both_spellings(left, right):
+    with pytest.raises(ThresholdError, match=r"500ms.*500s"):
+        read_limit(left, right)
+
+
+@pytest.mark.parametrize(
+    "limit",
+    ["p95<0.5", "p95<9.9", "max<1m30s", "recovery<30", "rate>500", "count>500", "max{depth}<100", "max{metric:/a}<100"],
+)
+def test_other_bare_numbers_are_read(limit):
+    assert split_limits(limit)
+
+
+@pytest.mark.parametrize(("right", "is_new", "code"), [("< 500", True, 2), ("< 500", False, 0), ("< 500ms", True, 0)])
+def test_a_name_that_turns_out_to_be_a_request_needs_a_unit_except_in_a_stored_run(tmp_path, right, is_new, code):
+    assert result(tmp_path, {"p95{/}": right}, needs_time_units=is_new)[0] == code
+
+
+@pytest.mark.parametrize(
+    "limits", [{"p99": "< 250"}, {"fail_ratio": "< 5"}, {"p99": "< 250/s"}, {"rate": "> 95%"}, {"rate": "> 100ms"}]
+)
 def test_a_wrong_unit_is_refused_but_a_stored_run_with_one_opens(tmp_path, limits):
     with pytest.raises(PlanError):
         parse_plan(PLAN + dump_toml(limits), "plan")

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from swarmproof.judge.limit_language.limits import read_limit
+from swarmproof.judge.limit_language.limits import parse, read_limit
 from swarmproof.records.periods import parse_duration_s
 from swarmproof.records.rates import parse_stages
 from swarmproof.users.websocket.keepalive import parse_interval_s
@@ -12,7 +12,7 @@ from swarmproof.users.websocket.keepalive import parse_interval_s
 PLACES: dict[str, Callable[[str], float | None]] = {
     "plan": parse_duration_s,
     "rate": lambda text: parse_stages(f"5 for {text}")[0].duration_s,
-    "threshold": lambda text: read_limit("p99", f"< {text} abort").value,
+    "threshold": lambda text: parse("p99", f"< {text} abort").value,
     "window": lambda text: read_limit(f"p99 over {text}", "< 1s").window_s,
     "keepalive": parse_interval_s,
 }

@@ -22,7 +22,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import HIDDEN
-from swarmproof.judge.limit_language.limit_names import find_metric, name_note
+from swarmproof.judge.limit_language.limit_names import REQUEST_PREFIX, find_metric, name_note
+from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.judge.limit_language.statistics import (
     ANY_PERCENTILE,
     MAX,
@@ -52,6 +53,11 @@ PHASES: Final = (BEFORE, DURING, AFTER)
 #: Histograms are kept by the second; a window of an hour is the run.
 MAX_WINDOW_S: Final = 3600
 
+#: From here on, a response time without a unit is more likely meant in milliseconds, as in Locust and k6.
+_LEAST_UNCLEAR_S: Final = 10
+#: The usual name of an HTTP request: a path, with or without its method.
+_PATH: Final = re.compile(r"(?:[A-Z]+ )?/")
+
 _EXTREMES: Final = {"p0": MIN.name, "p100": MAX.name}
 
 #: A metric and a request name. The name may contain anything and ends at the last brace, unless a second limit follows.
@@ -66,6 +72,7 @@ _LEFT = re.compile(
 )
 _RIGHT = re.compile(r"\s*(?P<sign>[<>]=?)\s*(?P<amount>[-+0-9.].*?)(?P<abort>\s+(?ai:abort))?\s*")
 _AMOUNT = re.compile(r"(?P<number>-?[0-9.]+(?:e[-+]?[0-9]{1,2})?)\s*(?P<unit>us|ms|s|min|%|/\s*s)?")
+_BARE = re.compile(r"[<>]=?\s*[-+0-9._eE]+(?:\s+abort)?")
 _WHOLE = re.compile(r"\s*(\S.*?)\s*([<>]=?)\s*([^<>\s][^<>]*?)\s*", re.DOTALL)
 # After this, a semicolon is no longer part of a request name.
 _AFTER_NAME = re.compile(r"\}[^{}<>]*[<>]=?\s*[-+0-9.][^{}<>]*$")
@@ -216,7 +223,26 @@ def read_limit(left: str, right: str) -> Limit:
     limit = parse(left, right)
     if why := misfit(limit):
         raise ThresholdError(f"{limit}: {why}")
+    if (unclear := unclear_time(limit)) and _is_on_requests(limit):
+        raise ThresholdError(f"{limit}: {unclear.text}")
     return limit
+
+
+def unclear_time(limit: Limit) -> Message | None:
+    """Ask for a unit that the limit needs if it is on response times; None if it needs none."""
+    if not limit.is_of_distribution or not _BARE.fullmatch(limit.right) or limit.value < _LEAST_UNCLEAR_S:
+        return None
+    number = f"{limit.value:.15g}"
+    return Message("a response time needs a unit", f"write {number}ms for milliseconds, or {number}s for seconds")
+
+
+def _is_on_requests(limit: Limit) -> bool:
+    """Whether its braces alone show that. Any other name may be that of a metric or a query."""
+    selector = parse_selector(limit.operation)
+    name = selector.name if selector else limit.operation
+    return (
+        not name or bool(selector and selector.user_class) or name.startswith(REQUEST_PREFIX) or bool(_PATH.match(name))
+    )
 
 
 def misfit(limit: Limit) -> str:
@@ -353,15 +379,19 @@ def _window_s(text: str, left: str) -> int:
 
 def split_limit(text: str) -> tuple[str, str]:
     """What is measured and its limit, of one text such as `p99{envelope echo}<5ms`. Errors: ThresholdError."""
-    match = _WHOLE.fullmatch(text)
-    if match is None:
-        raise ThresholdError(f"{text!r} is not a limit; write it like 'p99{{kv append}}<50ms' or 'recovery<3s'")
-    left, right = match[1], f"{match[2]} {match[3]}"
+    left, right = sides_of(text)
     try:
         read_limit(left, right)
     except ThresholdError as error:
         raise ThresholdError(f"{text!r}: {error}") from None
     return left, right
+
+
+def sides_of(text: str) -> tuple[str, str]:
+    """As `split_limit`, without reading the two sides. Errors: ThresholdError."""
+    if (match := _WHOLE.fullmatch(text)) is None:
+        raise ThresholdError(f"{text!r} is not a limit; write it like 'p99{{kv append}}<50ms' or 'recovery<3s'")
+    return match[1], f"{match[2]} {match[3]}"
 
 
 def split_limits(text: str) -> dict[str, str]:

@@ -332,6 +332,8 @@ class RunInfo(JsonRecord):
     # Written by Locust's master.
     #: Whether the run writes records.json when it finishes; earlier releases did not.
     lists_records: bool = False
+    #: Whether a limit such as `p95{cart} < 500` on requests cannot pass. Releases up to 0.7.0 read it as seconds.
+    needs_time_units: bool = False
     #: Why Locust gave up waiting for its first user.
     start_problem: str = ""
     load: LoadInfo = LoadInfo()

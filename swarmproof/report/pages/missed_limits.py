@@ -8,7 +8,7 @@ from typing import Any, Final
 from swarmproof.core.units import MS_PER_S
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.limit_language.limits import Limit, Stretch, ThresholdError, parse, split_limit
+from swarmproof.judge.limit_language.limits import Limit, Stretch, ThresholdError, parse, sides_of
 from swarmproof.judge.limit_language.selectors import limit_on, store_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.outages.charts import time_axis
@@ -58,7 +58,7 @@ def _missed(contents: Contents) -> Iterator[Limit]:
     """A limit on `*` yields one for each name that missed it, the worst first."""
     for row in contents.stored.check(thresholds.NAME).limits.results:
         with suppress(ThresholdError):  # such as the locustfile's own exit code
-            limit = parse(*split_limit(row.limit))
+            limit = parse(*sides_of(row.limit))
             if row.holds is False and row.measured is not None and limit.is_of_distribution:
                 limit = in_stage(contents.latency, contents.info.load, limit)
                 yield from [limit_on(contents.latency, limit, name) for name in row.requests] or [limit]

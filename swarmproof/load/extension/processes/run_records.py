@@ -96,7 +96,7 @@ class RunRecords:
         described = describe_load(environment, role, self.start_ns, clock, self.offered.rate)
         scheduled = LoadInfo(profile=profile, rate_counts=common.rate_counts, unscheduled_classes=common.unscheduled)
         described |= scheduled.without_empty().to_json()
-        update_run_info(run, RunInfo(load=LoadInfo.from_json(described), lists_records=True))
+        update_run_info(run, RunInfo(load=LoadInfo.from_json(described), lists_records=True, needs_time_units=True))
         self._progress = ProgressWriter(run)
         self._examples = ExampleWriter(run)
         header = own_option(environment.parsed_options, "split_by")

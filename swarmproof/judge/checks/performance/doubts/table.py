@@ -48,6 +48,7 @@ from swarmproof.judge.checks.performance.unrecorded_calls import (
     why_refused_calls_may_miss,
 )
 from swarmproof.judge.limit_language.limit_names import why_merged
+from swarmproof.judge.limit_language.limits import unclear_time
 lazy from swarmproof.judge.checks.availability.recovery_time import why_script_may_miss
 lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
 lazy from swarmproof.judge.checks.performance.doubts.recovery_bounds import (
@@ -178,6 +179,16 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "Calls that a circuit breaker refused could have missed an upper limit. `capacity` asks this only of time "
         "limits.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
+    ),
+    Doubt(
+        "missing-unit", Cause.NAME, _MET, OfSamples,
+        lambda on: unclear_time(on.limit) if on.run.info.needs_time_units and not on.samples.info else None,
+        "The limit is a bare number of 10 or more, and its name turned out to be that of a request.",
+        omitted={
+            Caller.ABORT: _WHILE_RUNNING[Caller.ABORT],
+            Caller.CAPACITY: "a search refuses such a limit, or notes it if the plan has it",
+            Caller.COMPARE: "its limits are in per cent",
+        },
     ),
 
     # The limit as a whole.
