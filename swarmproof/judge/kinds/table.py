@@ -364,7 +364,7 @@ KINDS: Final[dict[str, Kind]] = {
     ),
     kinds.FAILED_NAME: Kind(
         TEST,
-        "A request name or route failed repeatedly and never succeeded, and no met `fail_ratio` threshold covers it",
+        "A request name or route failed repeatedly and never succeeded, and no `fail_ratio` threshold covers it",
         effect=UNKNOWN,
         tolerances=("failures", OVERLOAD),
         remedy=f"run {TRY} to see its reply; if it is meant to fail, add --tolerate failures",

@@ -15,7 +15,12 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad, classes_of, workers_of
 from swarmproof.judge.checks.load.routes import REPEATED, failed_routes
-from swarmproof.judge.checks.performance.thresholds import accepted_failures, limited_failures, misses_time_limit
+from swarmproof.judge.checks.performance.thresholds import (
+    accepted_failures,
+    limited_failures,
+    missed_failures,
+    misses_time_limit,
+)
 from swarmproof.judge.holding import holding_classes, only_holds
 from swarmproof.judge.kinds import (
     FAILED_CLASS,
@@ -88,10 +93,13 @@ class FailedLoad:
         expected = accepted | {
             tolerance.subject for tolerance in tolerances if tolerance.name in ("failures", OVERLOAD)
         }
+        missed = missed_failures(self._case)  # that limit gives the result
         reported: set[str] = set()
         holding = holding_classes(self._latency)
         for user_class in (row for row in self._classes if row.name not in holding):
             if names := self._why_class_failed(user_class, expected):
+                if user_class.name in missed.classes or None in missed.names or missed.names.issuperset(names):
+                    continue
                 reported.update(user_class.recorded.requests)
                 what = (
                     "got no reply" if self._only_waited(names) and not self._failing_redirect(names) else "never worked"
@@ -102,8 +110,8 @@ class FailedLoad:
             elif _only_raised(user_class):
                 calls = plural(user_class.recorded.raised_calls, "call")
                 yield Observation(FAILED_CLASS, user_class.name, f"{user_class.name} never worked: its {calls} raised")
-        if None not in accepted:
-            yield from self._of_names(accepted | reported, expected)
+        if None not in accepted | missed.names:
+            yield from self._of_names(accepted | reported | missed.names, expected, missed.classes)
 
     def of_whole_load(self) -> Observation | None:
         """Report a load without any success, unless a fault came before its first failure."""
@@ -206,8 +214,10 @@ class FailedLoad:
                 return []
         return [name for name in names if name not in expected and not self._only_met_faults(name)]
 
-    def _of_names(self, skipped: Collection[str | None], expected: Collection[str | None]) -> Iterator[Observation]:
-        failures = list(self._failed_names(skipped, expected))
+    def _of_names(
+        self, skipped: Collection[str | None], expected: Collection[str | None], skipped_classes: Collection[str]
+    ) -> Iterator[Observation]:
+        failures = [one for one in self._failed_names(skipped, expected) if one.class_name not in skipped_classes]
         # The result shows one next step for all of them.
         unexpected = [failure for failure in failures if failure.subject not in expected]
         names = [name for failure in unexpected for name in failure.names]

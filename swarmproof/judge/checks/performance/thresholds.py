@@ -198,6 +198,23 @@ def accepted_failures(case: Case) -> set[str | None]:
     return _names_of(case, (limit for limit in _on_requests(case) if _result_of(case, limit).holds))
 
 
+class MissedFailures(NamedTuple):
+    """The request names and the whole user classes whose failures count in a missed `fail_ratio` threshold."""
+
+    #: None stands for all names.
+    names: set[str | None]
+    classes: set[str]
+
+
+@reading_once()
+def missed_failures(case: Case) -> MissedFailures:
+    upper = (limit for limit in _failure_limits(case) if limit.is_upper)
+    missed = [limit for limit in upper if Outcome.of(_result_of(case, limit)) is Outcome.MISSED]
+    selections = (selectors.selection_of(case.latency or LatencyStore(), limit.operation) for limit in missed)
+    whole = (one for one in selections if one and not (one.is_task or one.selector.name))
+    return MissedFailures(_names_of(case, missed), {name for one in whole for name in one.classes})
+
+
 @reading_once()
 def misses_time_limit(case: Case) -> bool:
     """Whether measured times break an upper limit."""

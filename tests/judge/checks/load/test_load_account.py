@@ -39,7 +39,8 @@ def with_classes(case, **classes):
         ([1, 15, 20], {"tolerate": ["failures"]}, False),
         ([1, 15, 20], {"tolerate": ["failures{rpc other}"]}, True),
         ([1, 15, 20], {"thresholds": {"fail_ratio": "< 5%"}}, False),
-        ([1, 15, 20], {"thresholds": {"fail_ratio": "< 0.1%"}}, True),
+        ([1, 15, 20], {"thresholds": {"fail_ratio": "< 0.1%"}}, False),
+        ([1, 15, 20], {"thresholds": {"fail_ratio{*}": "< 1%"}}, False),
         ([1, 15, 20], {"thresholds": {f"fail_ratio{{{CALL}}}": "< 5%"}}, True),
     ],
 )
