@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.judge import judge
-from swarmproof.judge.verdict import MISSED, VALID, Check
+from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID, Check
 from swarmproof.records.measurements.latency import OK, LatencyLog, LatencyRecorder
 from tests.judge.synthetic import S, fault, write_run
 
@@ -32,8 +32,12 @@ def thresholds(root: Path, left: str, *, hang_s: int = 5, injected: bool = True,
     return judge(run).check("thresholds")
 
 
-@pytest.mark.parametrize("injected", [False, True])
-@pytest.mark.parametrize("left", ["p99", "mean", "p90{GET /}"])
+@pytest.mark.parametrize("left", ["p99", "p90{GET /}"])
+def test_a_hidden_hang_without_a_fault_leaves_a_percentile_unknown(tmp_path: Path, left: str) -> None:
+    assert thresholds(tmp_path, left, injected=False).verdict == UNKNOWN
+
+
+@pytest.mark.parametrize(("left", "injected"), [("p99", True), ("mean", True), ("p90{GET /}", True), ("mean", False)])
 def test_a_hidden_hang_is_named_and_the_limit_stays_kept(tmp_path: Path, left: str, injected: bool) -> None:
     check = thresholds(tmp_path, left, injected=injected)
     (note,) = check.not_checked

@@ -211,7 +211,7 @@ def missing_values(store: LatencyStore, name: str, at_least_s: float) -> Counter
     return found
 
 
-def _counts_waits(load: LoadInfo, limit: Limit, user_class: str) -> bool:
+def counts_waits(load: LoadInfo, limit: Limit, user_class: str) -> bool:
     """Whether each request that was due is a sample. A late task delays only its first, which may have another name."""
     if load.profile.class_groups:
         groups = (group for group in load.profile.groups if not user_class or user_class in group.classes)
@@ -232,7 +232,7 @@ def outnumbered_waits(case: Case, samples: Samples) -> str:
     else:
         waits = samples.times.above(long_s * 1e6)
         total, count, sum_s, longest_s = samples.times.total, waits.total, waits.sum_us / 1e6, waits.max_us / 1e6
-    if not count or _counts_waits(load, limit, samples.user_class):
+    if not count or counts_waits(load, limit, samples.user_class):
         return ""
     if sum_s <= _tolerated_s(case, limit, min(samples.length_s, limit.window_s or math.inf), samples.user_class):
         return ""

@@ -13,7 +13,7 @@ from swarmproof.judge.checks.performance.measuring import Samples, why_inapplica
 from swarmproof.judge.checks.performance.remarks import described, described_absence, described_miss
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import selectors
-from swarmproof.judge.limit_language.limits import AFTER, DURING, Limit, Result
+from swarmproof.judge.limit_language.limits import AFTER, DURING, Limit, Result, stored_limits
 from swarmproof.judge.limit_language.phases import all_seconds, period_of, seconds_with_requests, stretches_for
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import periods_of
@@ -35,7 +35,8 @@ def result_of_samples(case: Case, limit: Limit) -> Result:
     samples = _in_working_time(case, samples)
     figure = partial(_measure, case.faults_and_spikes)
     measured = figure(samples)
-    decision = decide(OfSamples.of(samples, measured, case, figure), Caller.FINAL)
+    reading = OfSamples.of(samples, measured, case, figure)
+    decision = decide(replace(reading, faults=case.faults_and_spikes, others=_limits_of(case)), Caller.FINAL)
     # A user that was still blocked can show a miss, where waits and missing values would only leave a doubt.
     is_open = decision.doubt is not None and decision.doubt.cause in Cause.WAITS | Cause.UNRECORDED
     if (is_open or decision.outcome is Outcome.MET) and (miss := _miss_by_blocked_users(case, samples, measured)):
@@ -48,6 +49,11 @@ def result_of_samples(case: Case, limit: Limit) -> Result:
         return Result(measured, False, described_miss(case, limit, samples, measured))
     text = described(whole, limit, samples, measured)
     return Result(measured, True, Message(text), why_weak(samples, whole), outnumbered_waits(case, samples))
+
+
+@lookup
+def _limits_of(case: Case) -> list[Limit]:
+    return [limit for limit in stored_limits(case.info.all_thresholds) if isinstance(limit, Limit)]
 
 
 def _may_mean_the_warm_up(samples: Samples, whole: LatencyStore) -> bool:

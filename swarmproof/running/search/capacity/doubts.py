@@ -69,4 +69,5 @@ class StepLimits:
         if (samples := Samples.of(store, limit, [(self.window.start, self.window.until)], store.span())) is None:
             return None
         reading = OfSamples.of(samples, samples.figure(), self.contents, delays=delays)
+        reading = replace(reading, faults=self.contents.faults, others=self.goal.limits)
         return decide(replace(reading, outcome=outcome or reading.outcome), Caller.CAPACITY, causes).why

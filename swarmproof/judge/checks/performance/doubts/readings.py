@@ -13,6 +13,7 @@ from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.stalled_limits import Delays
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
 
 if TYPE_CHECKING:
@@ -83,6 +84,9 @@ class OfSamples(OfRun):
     figure: Callable[[Samples], float | None] = Samples.figure
     #: The delays of the generator that may excuse a miss. By default all do, and the message says which.
     delays: Delays | None = None
+    #: The faults and spikes that explain long waits, and the limits of the test, which may bound those.
+    faults: Sequence[FaultRecord] = ()
+    others: Sequence[Limit] = ()
 
     @classmethod
     def of(

@@ -31,7 +31,7 @@ class Cause(Flag):
     REDIRECTS = auto()
     #: Waits had not ended.
     WAITS = auto()
-    #: Calls or values left no sample.
+    #: Calls or values left no sample, or only that of a failure.
     UNRECORDED = auto()
     #: The server got less than the planned length or rate of a stage, or of the run.
     STAGE = auto()

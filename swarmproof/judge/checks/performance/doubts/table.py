@@ -5,6 +5,10 @@ from typing import Any, Final
 from swarmproof.judge.checks.performance.diverted_limits import why_redirects_may_decide
 from swarmproof.judge.checks.performance.doubtful_samples import why_doubtful_samples_may_decide
 from swarmproof.judge.checks.performance.doubts import scrapes
+from swarmproof.judge.checks.performance.doubts.flattered_times import (
+    why_long_waits_may_miss,
+    why_quick_failures_may_hide_a_miss,
+)
 from swarmproof.judge.checks.performance.doubts.folded_names import why_folded_names_may_miss
 from swarmproof.judge.checks.performance.doubts.memory_gaps import why_memory_gaps_may_decide
 from swarmproof.judge.checks.performance.doubts.readings import (
@@ -179,6 +183,17 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "Calls that a circuit breaker refused could have missed an upper limit. `capacity` asks this only of time "
         "limits.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
+    ),
+    Doubt(
+        "quick-failures", Cause.UNRECORDED, _MET, OfSamples, why_quick_failures_may_hide_a_miss,
+        "A time limit is missed without the failed requests that kept it, as when a server sheds its load.",
+        omitted=_WHILE_RUNNING | _OWN_ROW,
+    ),
+    Doubt(
+        "long-waits", Cause.WAITS, _MET, OfSamples, why_long_waits_may_miss,
+        "The users spent more of their time in [a few long waits](thresholds.md#long-waits) than the percentile leaves "
+        "out.",
+        omitted=_WHILE_RUNNING | _UNCHECKED_IN_COMPARE,
     ),
     Doubt(
         "missing-unit", Cause.NAME, _MET, OfSamples,
