@@ -1,7 +1,8 @@
 """A run as one file of JSON lines, and the verdict on that file, which is the verdict on the run.
 
 The first line holds what the operations do not show: the claim, how far the final reads got, and the results of the
-checks that need the run's other records. Operations on keys follow, then those of each further workload.
+checks that need the run's other records, with any later marks. Operations on keys follow, then those of each further
+workload.
 """
 
 import json
@@ -17,19 +18,24 @@ from swarmproof.judge.foreign import own
 from swarmproof.judge.judging import assess_run, verdict_of
 from swarmproof.judge.observations.rulings import Ruling
 from swarmproof.judge.parts.divided_history import read_in_parts
+from swarmproof.judge.public_check import as_checks
+from swarmproof.judge.rechecking.marked import with_marks
+from swarmproof.judge.rechecking.unexcused import without_excuses
 from swarmproof.judge.run_events import as_line, gathered, with_models
-from swarmproof.judge.verdict import INVARIANT, NOT_APPLICABLE, SEVERITY, Check, Verdict, plural
+from swarmproof.judge.verdict import INVARIANT, NOT_APPLICABLE, SEVERITY, Amendments, Check, Verdict, plural
 from swarmproof.records.histories.events import read_event_fields
 from swarmproof.records.histories.history import user_operations
 from swarmproof.records.histories.jsonl import HEADER, read_jsonl, write_gap, write_jsonl
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation, read_operations
+from swarmproof.records.marks import later_marks
 from swarmproof.records.run import old_texts
 from swarmproof.records.run.faults import FaultPeriod
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage.formats import EXPORT_FORMAT
+from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.saved_files import opened_as_utf8
 
 #: Far above the numbers that processes give their clients.
@@ -38,8 +44,8 @@ _RENUMBERED_FROM: Final = 1 << 40
 
 def write_export(run: RunDirectory, file: IO[str]) -> int:
     """Gives the number of operations written. Errors: HistoryError, RunDirectoryError, OSError."""
-    case = Case.of_run(run)
-    run = case.run or run  # the same records, as far as they are whole
+    loader = LatencyLoader()
+    case = Case.of_run(run, loader=loader)
     header = RunInfo(
         claims=case.stated,
         claims_stated=case.stated is not None,
@@ -54,7 +60,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         damaged_files=case.damage or None,  # type: ignore[arg-type]
     ).to_json()
     header |= case.info.only_final_reads().to_json()  # with its damage, for a reader that ignores `checks`
-    header["checks"] = [header_entry(check) for check in assess_run(case) if check.verdict != NOT_APPLICABLE]
+    header |= _results_of_run(run, case, loader)
     if case.info.tolerates_lost_workers and (lost := case.info.load.lost_workers):
         header |= RunInfo(load=LoadInfo(lost_workers=lost)).to_json()
     if LEDGER in case.workloads:
@@ -63,6 +69,7 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
         header["keys_with_older_data"] = keys
     if objects := {workload: names for workload, names in case.older_data.items() if workload != KEYS}:
         header["objects_with_older_data"] = objects
+    run = case.run or run  # the same records, as far as they are whole
     operations = user_operations(run)
     is_earlier = case.info.is_before_stated_claims
     if is_earlier and len(case.outline):
@@ -79,11 +86,26 @@ def write_export(run: RunDirectory, file: IO[str]) -> int:
     return count
 
 
+def _results_of_run(run: RunDirectory, case: Case, loader: LatencyLoader) -> dict[str, Any]:
+    """Return the header's entries for the checks that need more than a history, and for any later marks."""
+    entries: dict[str, Any] = {}
+    if marks := later_marks(run):
+        both = with_marks(run, case, marks, loader)
+        checks = both.judged(lambda one: Verdict(as_checks(assess_run(one)))).assessments
+        entries["later_marks"] = {"names": [mark.target for mark in marks], "fault_periods": both.marked.fault_periods}
+    else:
+        checks = assess_run(case)
+    return {"checks": [header_entry(check) for check in checks if check.verdict != NOT_APPLICABLE]} | entries
+
+
 def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verdict:
     """`claims` replaces the claim in the header. Errors: HistoryError."""
     try:
         recorded = [recorded_check(one) for one in header.get("checks", ())]
         periods = [FaultPeriod(*one) for one in header.get("fault_periods", ())]
+        marks = dict(header.get("later_marks", ()))
+        marked_periods = [FaultPeriod(*one) for one in marks.get("fault_periods", ())]
+        amendments = Amendments(marks=list(map(str, marks["names"]))) if marks else None
         older = dict(header.get("objects_with_older_data", ())) | {KEYS: header.get("keys_with_older_data", ())}
         older = {workload: list(map(str, names)) for workload, names in older.items()}
     except (KeyError, TypeError, ValueError, OverflowError) as error:
@@ -97,14 +119,22 @@ def judge_export(path: Path, header: dict[str, Any], claims: str | None) -> Verd
                 events = gathered(own.events_with_models(file))
         except (HistoryError, OSError, TypeError, LookupError, OverflowError) as error:
             raise HistoryError(f"{path}: {error}") from error
-    case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
-    case.fault_periods, case.older_data = periods, older
+
+    def case_with(faults: list[FaultPeriod]) -> Case:
+        case = Case(history, facts=header, events=events, unsalvaged=operations.unsalvaged_workers, claim=claims)
+        case.fault_periods, case.older_data = faults, older
+        return case
+
+    case = case_with(periods)
     if (written := case.info.operations) is not None and case.operations < written:
         raise HistoryError(
             f"{path}: it has only {case.operations} of the run's {plural(written, 'operation')}; "
             "export it again, or remove the first line to check this part"
         )
     verdict = verdict_of(case, recorded)
+    if amendments and LEDGER in case.workloads:  # the other workloads are judged without the times of faults
+        verdict = without_excuses(verdict_of(case_with(marked_periods), recorded), verdict)
+    verdict.amendments = amendments
     verdict.taken_for = f"JSON lines of swarmproof, {' and '.join(case.workloads)}" if events else ""
     return verdict
 

@@ -33,6 +33,7 @@ from swarmproof.judge.outages.periods import (
     Incident,
 )
 from swarmproof.judge.outages.slowdowns.rule import add_slowdowns
+from swarmproof.judge.outages.slowdowns.steps import Step, steps_in, suggested_moments
 from swarmproof.judge.outages.slowdowns.unplanned import aftermaths_in
 from swarmproof.judge.outages.subjects import Requests
 from swarmproof.judge.outages.users.totals import add_users
@@ -123,6 +124,16 @@ class Outages:
         windows = windows_of([*self.unplanned_faults, *(impact.fault for impact in self.impacts)], self.requests)
         return aftermaths_in(windows, self._events, self.requests)
 
+    @cached_property
+    def steps(self) -> list[Step]:
+        """The lasting steps in the response times that no fault answers for: the first of each name, in order."""
+        found: dict[str, Step] = {}
+        for at_s, suggested in suggested_moments(self.requests).items():
+            (window,) = windows_of(_as_faults([(at_s * NS_PER_S, at_s * NS_PER_S)]), self.requests)
+            for step in steps_in(window, suggested, self.impacts, self.requests):
+                found.setdefault(step.slow.name, step)
+        return list(found.values())
+
 
 class _JoinedOutages(Outages):
     """The outages of a run with several parts. Its `closing` is that of the part with the last fault."""
@@ -151,6 +162,10 @@ class _JoinedOutages(Outages):
     @cached_property
     def aftermaths(self) -> list[Impact]:
         return sorted((impact for part in self._parts for impact in part.aftermaths), key=_BEGIN_S)
+
+    @cached_property
+    def steps(self) -> list[Step]:
+        return sorted((step for part in self._parts for step in part.steps), key=attrgetter("at_s"))
 
 
 def _as_faults(periods_ns: Iterable[tuple[int, int]]) -> list[FaultRecord]:

@@ -8,17 +8,16 @@ from typing import NamedTuple
 from swarmproof.judge.case import Case
 from swarmproof.judge.claims import AnyClaim
 from swarmproof.judge.judging import note_replaced_claims, verdict_of
-from swarmproof.judge.limit_language.limits import Limit, Result, limit_table, parse, stored_limits
+from swarmproof.judge.limit_language.limits import Result, limit_table, parse
 from swarmproof.judge.limit_language.query_names import query_named
 from swarmproof.judge.limit_language.selectors import selector_of
 from swarmproof.judge.limit_language.stages import locate
-from swarmproof.judge.outages.costs import MeasuredFaults, measure_outages
-from swarmproof.judge.rechecking.unexcused import without_excuses
+from swarmproof.judge.outages.costs import MeasuredFaults
+from swarmproof.judge.rechecking.marked import with_marks
 from swarmproof.judge.verdict import Amendments, Verdict
 from swarmproof.records.marks import later_marks
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.run.faults import read_faults
-from swarmproof.records.run.run_info import RunInfo, StoredPlan
+from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run_directory import RunDirectory, RunDirectoryError
 from swarmproof.records.storage.damage import open_salvaged
 from swarmproof.records.storage.latency_loader import LatencyLoader
@@ -44,20 +43,14 @@ def recheck(
     started, marks = time.monotonic(), later_marks(run)
     if not (marks or tolerate or thresholds):
         return None
-    salvaged, info = open_salvaged(run)
+    _, info = open_salvaged(run)
     limits = limit_table([*info.all_thresholds.items(), *thresholds])
     changes = RunInfo(tolerate=[*info.tolerate, *tolerate], thresholds=limits)
     case, costs = Case.of_run(run, claim=claims, loader=loader, changes=changes), None
     _refuse_meaningless(case, thresholds)
     if marks:
-        faults = sorted([*read_faults(salvaged), *marks], key=lambda fault: fault.requested_ns)
-        costs = measure_outages(salvaged, faults, case.facts, loader)
-        if not case.faults_and_spikes:
-            case.facts = _without_phase_limits(case.info).to_json()
-        unmarked = verdict_of(case)
-        faults = [fault for fault in costs.faults if not fault.is_scheduled_load]
-        case = Case.of_run(run, claim=claims, loader=loader, changes=changes, faults=faults)
-        verdict = without_excuses(verdict_of(case), unmarked)
+        marked = with_marks(run, case, marks, loader, claims=claims, changes=changes)
+        verdict, costs = marked.judged(verdict_of), marked.costs
     else:
         verdict = verdict_of(case)
     note_replaced_claims(run, verdict, claims)
@@ -79,12 +72,3 @@ def _refuse_meaningless(case: Case, thresholds: Sequence[tuple[str, str]]) -> No
             raise RunDirectoryError(f"the threshold {limit.left} can match nothing: {selector.problem.text}")
         if isinstance(result := locate(store, case.info.load, limit), Result) and result.holds is False:
             raise RunDirectoryError(f"the threshold {result.message.text}")
-
-
-def _without_phase_limits(info: RunInfo) -> RunInfo:
-    """A limit such as `p99 during faults` measures nothing in a run without a fault, so only a mark can decide it."""
-    table = info.all_thresholds
-    limits = zip(table.items(), stored_limits(table), strict=True)
-    kept = dict(entry for entry, limit in limits if not (isinstance(limit, Limit) and limit.phase))
-    plan = info.plan and info.stored_plan | StoredPlan(thresholds={})
-    return info | RunInfo(thresholds=kept) | (RunInfo(plan=plan) if plan else RunInfo())

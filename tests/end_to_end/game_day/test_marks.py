@@ -68,6 +68,11 @@ def swarmproof(run, *words):
     return done
 
 
+def code_of_export(run, path):
+    assert swarmproof(run, "export", path, "-o", "history.jsonl").returncode == 0
+    return swarmproof(run, "check", "history.jsonl").returncode
+
+
 def assert_judged_as_a_fault(directory, mode, failover_s):
     contents = read_contents(directory)
     answers = contents.verdict["answers"]
@@ -131,6 +136,7 @@ def test_a_mark_that_is_added_later(tmp_path, mode):
         checked = swarmproof(run, "check", directory.path, "--json")
         assert checked.returncode == EXPECTED[mode][0]
         assert json.loads(checked.stdout)["amendments"]["marks"] == ["failover"]
+        assert code_of_export(run, directory.path) == checked.returncode
         assert swarmproof(run, "report", directory.path).returncode == 0
         assert "added later" in directory.file("report.html").read_text()
         assert directory.file("verdict.json").read_bytes() == stored
@@ -162,6 +168,7 @@ def test_a_later_mark_that_covers_an_outage_does_not_excuse_it(tmp_path):
         assert result.returncode == 1
         swarmproof(run, "mark", "maintenance", "--run", result.directory.path, "--at", failover_s - 1, "--for", "1h")
         assert swarmproof(run, "check", result.directory.path).returncode == 1
+        assert code_of_export(run, result.directory.path) == 1
         result.directory.file("marks.jsonl").write_text("")
         assert "amendments" not in read_contents(result.directory).verdict
 

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from swarmproof.report.contents import read_contents
-from tests.end_to_end.game_day.test_marks import EXPECTED, fail_over, game_day, start, swarmproof
+from tests.end_to_end.game_day.test_marks import EXPECTED, code_of_export, fail_over, game_day, start, swarmproof
 
 
 @pytest.mark.extended
@@ -32,3 +32,17 @@ def test_the_printed_command_marks_the_outage(tmp_path, mode, way, code, holds):
         assert float(words[-1]) == pytest.approx(failover_s, abs=1)
         assert swarmproof(run, *words).returncode == 0
         assert swarmproof(run, "check", result.directory.path).returncode == EXPECTED[mode][0]
+
+
+@pytest.mark.extended
+def test_a_lasting_step_is_in_doubt_until_its_moment_is_marked(tmp_path):
+    with game_day(tmp_path, "step") as (run, url):
+        start(run, url)
+        step_s = fail_over(run, url)
+        result = run.finish()
+        path = result.directory.path
+        assert result.returncode == 2
+        assert read_contents(result.directory).stored.check("thresholds").limits.results[0].holds is None
+        for at_s, code in (step_s + 10, 2), (step_s - 0.5, 1):
+            assert swarmproof(run, "mark", "failover", "--run", path, "--at", at_s).returncode == 0
+            assert swarmproof(run, "check", path).returncode == code_of_export(run, path) == code

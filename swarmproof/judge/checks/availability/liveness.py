@@ -26,7 +26,7 @@ from swarmproof.judge.checks.availability.longer_runs import how_to_decide, work
 from swarmproof.judge.checks.availability.outages import DECISIVE, late_recovery, logout_in, of_impacts, why_unrecovered
 from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
 from swarmproof.judge.checks.availability.recovery_time import recoveries_of, recovery_of
-from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
+from swarmproof.judge.checks.availability.slowdowns import raised_medians, slowdown_findings
 from swarmproof.judge.checks.availability.spikes import with_unjudged_peaks
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
 from swarmproof.judge.finding import Finding
@@ -89,6 +89,8 @@ def _assess_outages(case: Case) -> Assessment:
         result = Assessment(NAME, [finding], examined=examined, observations=tuple(unserved_users(case)))
     else:
         result = Assessment.not_applicable(NAME, "no fault took effect, and no outage was found")
+        if raised := raised_medians(case):
+            result = replace(result, evidence={"recovery": RecoveryTime(raised_medians=raised).to_json()})
         return replace(result, observations=silences)
     after_s, _, at_least_s = recovery_of(case)
     after_s = None if result.verdict == UNKNOWN else after_s
@@ -100,7 +102,6 @@ def _assess_outages(case: Case) -> Assessment:
     )
     faults = recoveries_of(case)
     lengths_s = [round(outage.length_s, 4) for outage in unplanned]
-    raised = (median for impact in case.impacts or case.outages.aftermaths for median in impact.raised_medians)
     recovery = RecoveryTime(
         after_s=after_s,
         at_least_s=at_least_s,
@@ -111,7 +112,7 @@ def _assess_outages(case: Case) -> Assessment:
         users=[impact.users for impact in case.impacts if impact.users],
         faults=faults,
         slowdowns=[slow for impact in case.impacts for slow in impact.slowdowns.values()],
-        raised_medians=sorted(raised, key=lambda median: median.usual_s / median.final_s),
+        raised_medians=raised_medians(case),
         unplanned_at_s=unplanned_outages.longest_at_s(case),
         is_unplanned=after_s in lengths_s and all(found.after_s != after_s for found in faults),
     )

@@ -1,6 +1,7 @@
 """Requests that worked again, but stayed much slower than before.
 
 After a fault, they are findings of the liveness check. After an unplanned outage, only a `recovery` limit judges them.
+A lasting step without either has no known cause. It leaves such a limit, or the recovery from a mark, in doubt.
 """
 
 import math
@@ -8,6 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from swarmproof.core.message import SERVER_LOG, Message
+from swarmproof.core.units import to_ns
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
@@ -17,13 +19,16 @@ from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import LASTING_SLOWDOWN, OPEN_SLOWDOWN
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.outages.detection import Impact
-from swarmproof.judge.outages.recovery import Slowdown, SlowdownDoubt
+from swarmproof.judge.outages.recovery import RaisedMedian, Slowdown, SlowdownDoubt
+from swarmproof.judge.outages.slowdowns.steps import Step
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import INVALID, UNKNOWN
 from swarmproof.judge.wording import lasting_s, mark_outage
+from swarmproof.records.run.observations import tolerate_options
 
 _ADD_CAPACITY: Final = "add capacity, or let the server refuse excess load"
+_WHY_SLOW: Final = f"see in {SERVER_LOG} why it stayed slow"
 _WITHOUT_FAULT: Final = "run the same load without the fault, to see whether it slows down anyway"
 #: The reason for each doubt, and the next step unless that is a longer load.
 _DOUBTS: Final[dict[str, tuple[str, str]]] = {
@@ -58,30 +63,71 @@ def slowdown_findings(case: Case) -> Iterator[Finding]:
         kind, effect = (OPEN_SLOWDOWN, UNKNOWN) if slow.doubt else (LASTING_SLOWDOWN, INVALID)
         message = _describe(case, impact, slow)
         yield Finding.of(kind, effect, f"{in_words(name)} {message.sentence}", message.next_step, subject=name)
+    has_mark = any(impact.fault.is_mark for impact in case.impacts)  # a person chose its time, which may be wrong
+    for step in case.outages.steps if has_mark else ():
+        if step.slow.misses_deadline and step.slow.name not in worst:
+            message = _describe_step(case, step)
+            yield Finding.of(OPEN_SLOWDOWN, UNKNOWN, message.sentence, message.next_step, subject=step.slow.name)
 
 
-def result_after_outages(case: Case, limit: Limit) -> Result | None:
-    """Return how a slowdown after an unplanned outage misses a limit, or leaves it open; None if none does."""
-    found = [(slow, impact) for impact in case.outages.aftermaths for slow in impact.slowdowns.values()]
-    found = [(slow, impact) for slow, impact in found if not limit.holds(impact.bounds_by(slow)[1])]
-    if not (found and limit.is_upper):
+def raised_medians(case: Case) -> list[RaisedMedian]:
+    """Return the names that ended clearly slower than before an event or a step, the largest factor first."""
+    of_steps = (
+        RaisedMedian(name=slow.name, usual_s=slow.usual_s, final_s=slow.slow_s) for _, slow in case.outages.steps
+    )
+    of_events = (median for impact in case.impacts or case.outages.aftermaths for median in impact.raised_medians)
+    by_name = {median.name: median for median in (*of_steps, *of_events)}
+    return sorted(by_name.values(), key=lambda median: median.usual_s / median.final_s)
+
+
+def missed_after_outages(case: Case, limit: Limit) -> Result | None:
+    """Return how a slowdown after an unplanned outage misses a limit; None if none is known to."""
+    if not (found := _worst_after_outages(case, limit)) or limit.holds(found[0].at_least_s):
         return None
-    slow, impact = max(found, key=lambda pair: (pair[0].at_least_s, pair[0].slow_s))
-    mark = mark_outage(at_s := case.seconds(impact.fault.requested_ns))
+    slow, impact = found
+    text = f"{limit} is missed: {_describe_aftermath(case, impact, slow)}"
+    step = f"{_WHY_SLOW}; {mark_outage(case.seconds(impact.fault.requested_ns))}"
+    return Result(slow.after_s, False, Message(text, step, details=text))
+
+
+def why_slowdown_may_miss(case: Case, limit: Limit) -> Message | None:
+    """Return a slowdown that no fault explains, and that may be a recovery beyond the limit; None without one."""
+    if found := _worst_after_outages(case, limit):
+        slow, impact = found
+        text, step = _describe_aftermath(case, impact, slow), _WHY_SLOW
+        if slow.doubt in _DOUBTS and slow.doubt != SlowdownDoubt.EARLY_END:
+            text += f", but {_DOUBTS[slow.doubt][0]}"
+        elif not (slow.after_s or slow.doubt == SlowdownDoubt.MINORITY):
+            step += "; to see whether it recovers in time, run longer"
+        return Message(text, f"{step}; {mark_outage(case.seconds(impact.fault.requested_ns))}")
+    steps = case.outages.steps if limit.is_upper else ()
+    too_long = (one for one in steps if one.slow.misses_deadline or not limit.holds(one.slow.at_least_s))
+    return next((_describe_step(case, one) for one in too_long), None)
+
+
+def _worst_after_outages(case: Case, limit: Limit) -> tuple[Slowdown, Impact] | None:
+    found = [(slow, impact) for impact in case.outages.aftermaths for slow in impact.slowdowns.values()]
+    found = [(slow, impact) for slow, impact in found if limit.is_upper and not limit.holds(impact.bounds_by(slow)[1])]
+    return max(found, key=lambda pair: (pair[0].at_least_s, pair[0].slow_s), default=None)
+
+
+def _describe_aftermath(case: Case, impact: Impact, slow: Slowdown) -> str:
+    at_s = case.seconds(impact.fault.requested_ns)
     until = f"until {at_s + slow.after_s:.0f} s" if slow.after_s else "until the load ended"
     if not slow.after_s and impact.next_s < math.inf:
         until = "until the next fault or outage"
     share = f" in {slow.slow_share:.0%} of its requests" if slow.doubt == SlowdownDoubt.MINORITY else ""
-    text = f"after the unplanned outage at {at_s:.1f} s, {in_words(slow.name)} was slow{share} {until} ({_times(slow)})"
-    step = f"see in {SERVER_LOG} why it stayed slow"
-    if not limit.holds(slow.at_least_s):
-        text = f"{limit} is missed: {text}"
-        return Result(slow.after_s, False, Message(text, f"{step}; {mark}", details=text))
-    if slow.doubt in _DOUBTS and slow.doubt != SlowdownDoubt.EARLY_END:
-        text += f", but {_DOUBTS[slow.doubt][0]}"
-    elif not (slow.after_s or share):
-        step += "; to see whether it recovers in time, run longer"
-    return Result.unknown(limit, Message(text, f"{step}; {mark}"), slow.after_s)
+    return f"after the unplanned outage at {at_s:.1f} s, {in_words(slow.name)} was slow{share} {until} ({_times(slow)})"
+
+
+def _describe_step(case: Case, step: Step) -> Message:
+    slow, at_s = step.slow, case.seconds(to_ns(step.at_s))
+    return Message(
+        f"{in_words(slow.name)} became slow at about {at_s:.0f} s under a constant load, "
+        f"and stayed so until the load ended ({_times(slow)})",
+        f"see in {SERVER_LOG} what happened then; if it was a fault, mark that moment; "
+        f"if such times are expected, add {tolerate_options('unrecovered', [slow.name])}",
+    )
 
 
 def _times(slow: Slowdown) -> str:

@@ -4,7 +4,7 @@ from swarmproof.core.message import Message
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.backlogs import with_catching_up
 from swarmproof.judge.checks.availability.recovery_time import recovery_of
-from swarmproof.judge.checks.availability.slowdowns import result_after_outages
+from swarmproof.judge.checks.availability.slowdowns import missed_after_outages
 from swarmproof.judge.checks.performance.doubts import Caller, OfRecovery, Outcome, decide
 from swarmproof.judge.checks.performance.evidence import UNIT_HINTS, why_beyond_the_run
 from swarmproof.judge.limit_language.limits import Limit, Result, misfit
@@ -13,9 +13,7 @@ from swarmproof.judge.limit_language.limits import Limit, Result, misfit
 def evaluate_recovery(case: Case, limit: Limit, limited_failures: set[str | None]) -> Result:
     """Return the worse result by the recovery time and by the slowdowns after unplanned outages."""
     result = _by_recovery_time(case, limit, limited_failures)
-    if result.holds is False or (by_slowdowns := result_after_outages(case, limit)) is None:
-        return result
-    return by_slowdowns if result.holds or by_slowdowns.holds is False else result
+    return result if result.holds is False else missed_after_outages(case, limit) or result
 
 
 def _by_recovery_time(case: Case, limit: Limit, limited_failures: set[str | None]) -> Result:

@@ -47,8 +47,8 @@ _BUSIER: Final = 0.1
 _WELL_ABOVE: Final = 1.5
 
 
-def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
-    """Add its `slowdowns` to each impact, whose outages must be known."""
+def add_slowdowns(impacts: Sequence[Impact], requests: Requests, only: Sequence[str] | None = None) -> None:
+    """Add its `slowdowns` to each impact, whose outages must be known. `only` names subjects to examine alone."""
     # A spike near a fault has no impact, but what it leaves behind is not normal either.
     spikes = list(map(_seconds_of, scheduled_spikes(requests.load, requests.latency)))
     baseline = _baseline_of(impacts, requests, min([impacts[0].first, *(spike.start for spike in spikes)]))
@@ -60,8 +60,8 @@ def add_slowdowns(impacts: Sequence[Impact], requests: Requests) -> None:
             slowed_until_s = impact.healed_s
         may_be_slow = impact.begin_s < slowed_until_s or impact.healed_s >= requests.end_s
         windows.append(_Window(impact, requests, baseline, spikes, opening.first, is_timed_before_heal=not may_be_slow))
-    pools = {name: set(members) for name, members in requests.pools().items()}
-    for name, times in interruptible(_timed_subjects(requests, baseline)):
+    pools = {} if only else {name: set(members) for name, members in requests.pools().items()}
+    for name, times in interruptible(_timed_subjects(requests, baseline, only)):
         shared = [pool for pool in pools if times.names[0] in pools[pool] and not is_tolerated(name, requests)]
         for window in windows:
             window.add_name(name, times, shared)
@@ -113,9 +113,12 @@ def _seconds_of(spike: FaultRecord) -> range:
     return range(spike.requested_ns // NS_PER_S, math.ceil((spike.healed_ns or 0) / NS_PER_S + GRACE_S) + 1)
 
 
-def _timed_subjects(requests: Requests, baseline: Baseline) -> Iterator[tuple[str, ResponseTimes]]:
+def _timed_subjects(
+    requests: Requests, baseline: Baseline, only: Sequence[str] | None = None
+) -> Iterator[tuple[str, ResponseTimes]]:
     evidence = requests.latency.evidence
-    for subject, members in requests.subjects.items():
+    for subject in only or requests.subjects:
+        members = requests.subjects[subject]
         names = [name for name in members if name not in evidence.intervals]  # the server may have less to push
         if names and (times := ResponseTimes(requests, names, baseline)).usual_s:
             yield subject, times

@@ -19,14 +19,16 @@ _UNRELATED: Final = (SlowdownDoubt.EARLIER_RISE, SlowdownDoubt.EARLIER_BEGIN, Sl
 _OF_THE_LOAD: Final = (SlowdownDoubt.HIGHER_LOAD, SlowdownDoubt.BUSY_MACHINE, SlowdownDoubt.UNSENT)
 
 
-def aftermaths_in(windows: Sequence[Impact], outages: Sequence[Incident], requests: Requests) -> list[Impact]:
+def aftermaths_in(
+    windows: Sequence[Impact], outages: Sequence[Incident], requests: Requests, only: Sequence[str] | None = None
+) -> list[Impact]:
     """Return the windows of the unplanned `outages`, with their own slowdowns. Those of faults only bound them."""
     found = [impact for impact in windows if impact.fault.kind == UNPLANNED]
     for impact in found:  # the rule must tell the replies that an outage held from slow ones
         for incident in (one for one in outages if impact.begin_s < one.end_s and one.first_s < impact.healed_s):
             outage = impact.outages.setdefault(incident.name, Outage())
             outage.set_incidents([*outage.incidents, incident], impact.begin_s)
-    add_slowdowns(windows, requests)
+    add_slowdowns(windows, requests, only)
     for impact in found:
         impact.slowdowns = {
             name: slow

@@ -54,6 +54,7 @@ from swarmproof.judge.checks.performance.unrecorded_calls import (
 from swarmproof.judge.limit_language.limit_names import why_merged
 from swarmproof.judge.limit_language.limits import unclear_time
 lazy from swarmproof.judge.checks.availability.recovery_time import why_script_may_miss
+lazy from swarmproof.judge.checks.availability.slowdowns import why_slowdown_may_miss
 lazy from swarmproof.judge.checks.load.starved_stages import why_stage_lacked_rows
 lazy from swarmproof.judge.checks.performance.doubts.recovery_bounds import (
     why_bounds_may_decide,
@@ -265,6 +266,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         lambda on: why_unmeasured_outages_may_miss(on),  # noqa: PLW0108 - the import stays lazy
         "The records show signs of an outage that could not be timed, and that could be longer than the limit.",
         omitted=_NO_RECOVERY,
+    ),
+    Doubt(
+        "unexplained-slowdown", Cause.OUTAGES, _MET, OfRecovery,
+        lambda on: why_slowdown_may_miss(on.case, on.limit),
+        "The response times have a [lasting step](recovery.md#lasting-steps), or may have stayed slow for longer than "
+        "the limit after an unplanned outage.",
+        omitted=_NO_RECOVERY, voids_figure=True,
     ),
 
     # Other figures of the whole run.
