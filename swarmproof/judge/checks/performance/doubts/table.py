@@ -299,7 +299,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     ),
     Doubt(
         "unknown-range", Cause.SERVER_FIGURES, _MET | _MISSED | _UNMEASURED, OfSeries, scrapes.why_reach_is_unknown,
-        "The query has `@`, a computed duration, or an offset on all of its metrics.",
+        "The query has `@`, or a range or offset that is not a plain duration.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
