@@ -219,8 +219,8 @@ class MetricStore:
         for (first_s, end_s), names in by_period.items():
             who = f"the metrics {name_some(names)} have" if names[1:] else f"the metric {names[0]} has"
             begin, end = max(math.floor(first_s - zero_s), 0), math.ceil(end_s - zero_s)
-            period = f"from {begin} s to {end} s" if end > 0 else "from before the load"
-            yield f"{who} values only {period}, and the load ran until {load.end_s - zero_s:.0f} s"
+            when = f"from {begin} s to {end} s" if end > 0 else "from before the load"
+            yield f"{who} values only {when}, and the load ran until {load.end_s - zero_s:.0f} s"
 
     def notes(self, load: Span | None = None, zero_ns: int | None = None) -> Iterator[str]:
         """Yield a sentence about each kind of values that were not kept and, for a finished load, that ceased."""
