@@ -24,6 +24,7 @@ from swarmproof.report.stored_verdict import StoredCheck, StoredVerdict
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.remarks import Remark
 from tests.judge.synthetic import MS, S, fault, simulate, write_run
+from tests.report.made import render_html
 from tests.support.browser import Chromium, chromium, keep, nameless
 
 WIDTH, HEIGHT = 1366, 768
@@ -71,7 +72,7 @@ def boxes(page: Page, selector: str) -> list[dict[str, float]]:
 def show(page: Page, contents: Contents, folder: Path) -> None:
     """Open the report, whose verdict, five answers, next step, timeline and changes must be on the first screen."""
     path = folder / "report.html"
-    path.write_text(html.render_html(contents), encoding="utf-8")
+    path.write_text(render_html(contents), encoding="utf-8")
     page.goto(path.as_uri(), timeout=200_000)
     keep(page, f"report-{folder.name}", whole=False)
     parts = boxes(page, "h1, .lead, .answer, #next, #overview")
@@ -204,7 +205,7 @@ def with_queries(run: RunDirectory, folder: Path, **values: tuple[list[float], f
 @pytest.mark.extended
 def test_the_rows_of_the_servers_are_not_hidden_with_those_of_the_requests(page, loss, tmp_path):
     contents, path = with_queries(loss[0], tmp_path, a=([0] * 9, 5), b=([0] * 9, 0)), tmp_path / "report.html"
-    path.write_text(html.render_html(contents), encoding="utf-8")
+    path.write_text(render_html(contents), encoding="utf-8")
     page.goto(path.as_uri(), timeout=200_000)
     expect(page.locator("#all-rows")).to_have_text("Show all 16 rows")  # with the total
     expect(page.locator("#queries tbody tr:visible")).to_have_count(2)

@@ -83,4 +83,4 @@ def test_a_file_of_another_kind_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "history.jsonl"
     path.write_bytes(bytes(range(256)) * 100)
     code, said, _ = check(path)
-    assert (code, "unrecognized history format" in said.replace("\n", " ")) == (3, True)
+    assert (code, "save it as UTF-8" in said.replace("\n", " ")) == (3, True)

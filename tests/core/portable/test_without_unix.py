@@ -117,7 +117,7 @@ import swarmproof.running.launcher.worker_host, swarmproof.running.rehearsal.ses
 import pwd
 """
     done = python("-c", script)
-    assert re.search(r"line 8, in <module>\n(?!(?s:.*)<module>)(?s:.*)'pwd'\n\Z", done.stderr), done.stderr
+    assert re.search(r"line 8, in <module>\n(?!(?s:.*)<module>)(?s:.*)'pwd'.*\n\Z", done.stderr), done.stderr
     assert "swarmproof.workloads.ledger.ledger" in done.stdout.split()
     loaded = re.findall(r"\bswarmproof\.(\S+)", done.stdout)
     assert [name for name in loaded if name.startswith(SUPERVISOR) and not SHARED.match(name)] == []

@@ -214,5 +214,5 @@ def test_the_others_are_hit_when_one_of_the_victims_is_gone(sleeper: CommandTarg
         options: ClassVar[dict[str, str]] = {}
 
     with pytest.raises(NoEffect, match="sleeper was not running"):
-        CATALOGUE["kill"].begin(Both())  # type: ignore[arg-type]
+        CATALOGUE["kill"].inject(Both())  # type: ignore[arg-type]
     assert other.members[0].process.wait_for_exit(30)

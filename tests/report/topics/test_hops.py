@@ -19,6 +19,7 @@ from swarmproof.report.topics.remarks import Remark
 from swarmproof.report.topics.waiting import load_period
 from swarmproof.targets.stores.activity import StoreActivity
 from tests.hops.sketches import PERIOD, S, calls, hop, record_of
+from tests.report.made import render_html
 from tests.support.browser import chromium, keep
 
 FAULTS = [(110 * S, 120 * S)]
@@ -187,7 +188,7 @@ def test_a_browser_shows_many_services_and_zooms_their_charts_with_the_timeline(
     contents = with_hops(invalid, calm, calm, storm, stores={"db": StoreActivity({"active": 9, "idle": 1}, {"a": 8})})
     summary = replace(summary_of(contents), waiting="at db: 480 calls are unanswered", waiting_place="db")
     monkeypatch.setattr(html, "summary_of", lambda _: summary)
-    (path := tmp_path / "report.html").write_text(html.render_html(contents), encoding="utf-8")
+    (path := tmp_path / "report.html").write_text(render_html(contents), encoding="utf-8")
     with chromium(tmp_path / "profile") as browser:
         page = browser.page()
         page.goto(path.as_uri())

@@ -76,7 +76,7 @@ def test_each_mistake_is_shown_with_its_cause(tmp_path):
         "shake": ("GET /socket.io/", "404", "not sent"),
         "orders": ("'1'", "has the ref", '"ref": "old"'),
         "anonymous": ("401", "who are you?"),
-        "misspelt": ("KeyError: 'reference'", "row[name] for row", "['id', 'ref']", '"ref": "old"'),
+        "misspelt": ("KeyError: 'reference'", "row[name] for row", "name = 'reference'", '"ref": "old"'),
         "is_empty": ("assert not", "rows = [{'id': 1, 'ref': 'old'}"),
         "unreported": ("/ok/z", "catch_response"),
         "uncounted": ("/ok/w", "catch_response"),
