@@ -46,10 +46,10 @@ def test_each_exception_has_its_state(kind):
 @pytest.mark.parametrize("kind", [AssertionError, OSError, UnhashableError, ReadOnlyError])
 def test_pickles_and_copies_leave_the_state_out(kind):
     error = kind(1)
-    exception_state(error).unreported_responses = (threading.Lock(),)
+    exception_state(error).withdrawals = (threading.Lock(),)
     assert b"swarmproof" not in pickle.dumps(error)
     for other in (pickle.loads(pickle.dumps(error)), copy.copy(error), copy.deepcopy(error)):  # noqa: S301
-        assert (other.args, vars(other), exception_state(other).unreported_responses) == ((1,), vars(kind(1)), ())
+        assert (other.args, vars(other), exception_state(other).withdrawals) == ((1,), vars(kind(1)), ())
 
 
 def test_the_scripts_attributes_are_separate():

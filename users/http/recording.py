@@ -179,8 +179,6 @@ class HttpRecording(Recording):
             call = Call()
             intended_ns, call.call_ns, call.return_ns = times
             call.reply = response
-            if response is not None and response.error is not None:  # it had failed before the exception
-                note_task_failure(self.operation(name))
         except Exception as internal:
             internal_errors.add_and_log(internal)
             raise

@@ -5,13 +5,15 @@ from time import monotonic_ns
 from typing import Any
 
 from gevent import GreenletExit, getcurrent
-from locust.exception import CatchResponseError, LocustError, ResponseError, StopUser
+from locust.exception import CatchResponseError, LocustError, ResponseError
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
+from swarmproof.load.locust_adapter.http_clients.raised_blocks import fail_if_unhandled, is_stream_given_up
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
+from swarmproof.load.recording.failures import UserCodeRaised
 from swarmproof.records.service.control_counts import control_counts
 from swarmproof.records.tracking.call_outcomes import CallOutcome
 from swarmproof.records.tracking.lineage import note_failure
@@ -57,8 +59,8 @@ class RequestReport:
         self._context = context
         self._meta: dict[str, Any] | None = None
         self.cut: Exception | None = None
-        #: Once it has been sent: its recording, name and end, and whether it was a success.
-        self._sent: tuple[HttpRecording, str, int, bool] | None = None
+        #: While it counts as a success: its recording, name and end.
+        self._success: tuple[HttpRecording, str, int] | None = None
 
     def meta(self, response: Any) -> dict[str, Any]:
         if self._meta is None:
@@ -92,7 +94,7 @@ class RequestReport:
             operation = recording.operation(name if meta is None else meta["name"])
             count_redirect(operation, response.asked_url, response.diverted_to, response, times)
         if meta is None:
-            self._sent = recording, name, times[2], failure is None
+            self._success = (recording, name, times[2]) if failure is None else None
             first_byte_ns = response.first_byte_ns
             is_plain = failure is None and first_byte_ns >= 0 and response.status_code
             if is_plain and recording.count(name, *times, response.length, first_byte_ns, response):
@@ -104,7 +106,7 @@ class RequestReport:
             extra = {key: value for key, value in meta.items() if key not in _STANDARD}
             intended_ns, call_ns, _ = times
             times = intended_ns, call_ns, intended_ns + round(meta["response_time"] * NS_PER_MS)
-            self._sent = recording, name, times[2], failure is None
+            self._success = (recording, name, times[2]) if failure is None else None
         recording.ended(name, times, failure, length=length, response=response, context=context, url=url, extra=extra)
 
     def begin_stream(self) -> StreamLife | None:
@@ -119,10 +121,17 @@ class RequestReport:
             intended_ns, call_ns, return_ns = self._times
             later_ns = monotonic_ns() - return_ns
             self._times = intended_ns + later_ns, call_ns + later_ns, return_ns + later_ns
-        elif self._sent is not None:
-            recording, name, return_ns, was_success = self._sent
-            if was_success:
-                recording.fail_afterwards(name, return_ns, failure)
+        else:
+            self._fail_afterwards(failure)
+
+    def withdraw(self, error: BaseException) -> None:
+        """Nobody has handled the exception that ended its block."""
+        self._fail_afterwards(UserCodeRaised(error, is_told=True))
+
+    def _fail_afterwards(self, failure: Exception) -> None:
+        if success := self._success:
+            (recording, name, return_ns), self._success = success, None
+            recording.fail_afterwards(name, return_ns, failure)
 
     def raised(self, error: BaseException, first_byte_ns: int = 0, response: Any = None) -> None:
         """The block ended by an exception."""
@@ -203,11 +212,13 @@ class CaughtResponse:
             report.send(self, value)
             return value is not report.cut
         # A stream that is open when its user is stopped was answered.
-        is_open = self.is_streamed and isinstance(value, GreenletExit)
-        if is_open or (isinstance(value, StopUser) and self.error is not None):
-            report.send(self, self.error)
-        else:
+        is_unfinished = is_stream_given_up(value) if self.is_streamed else isinstance(value, GreenletExit)
+        failure = self._failure()
+        if failure is None and (is_unfinished or isinstance(value, AssertionError)):
             report.raised(value, self.first_byte_ns, self)
+        else:
+            report.send(self, failure)
+            fail_if_unhandled(value, report.withdraw)
         return False
 
     def withdraw_success(self) -> None:

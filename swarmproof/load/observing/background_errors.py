@@ -20,7 +20,7 @@ import gevent
 
 from swarmproof.core.portable.text import with_slashes
 from swarmproof.load.locust_adapter.frames import is_locusts
-from swarmproof.load.locust_adapter.http_clients.in_flight import record_unreported
+from swarmproof.load.locust_adapter.http_clients.raised_blocks import withdraw_successes
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.exceptions import (
     watch_asyncio,
@@ -216,8 +216,7 @@ def _classify(raised: ScriptException, failure: _Failure) -> bool:
         place = place._replace(is_check=False)  # a library's assert is not a check of the server
         if isinstance(error, OSError | EOFError):  # a client's own thread has lost its connection
             loss_s = int(failure.at_s)
-    if record_unreported(error):  # it left the `with` block of a failed request
-        loss_s = int(failure.at_s)
+    withdraw_successes(error)
     raised.place, raised.loss_s = place, loss_s
     if is_scripts or failure.is_spawned_by_script:
         if how := unreported_failure(error, follows_failure=loss_s is not None):

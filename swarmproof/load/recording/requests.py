@@ -438,6 +438,8 @@ class Recording:
         self.statistics.flush()  # the success may still be in a batch
         if isinstance(failure, UserCodeRaised):
             self._tell_user_error(failure)
+        else:
+            note_task_failure(self.operation(name))
         fail_afterwards(
             self._environment.stats, self.request_type, name, return_ns, failure, class_name=self.class_name
         )

@@ -5,6 +5,7 @@ not work either, because built-in exceptions have no weak references. But every 
 `__slots__`, so that is replaced by a dictionary with the same items, which carries the state outside them.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -38,8 +39,8 @@ class ExceptionState:
     was_in_body: bool = False
     #: Whether it stops a user that was waiting for a queue's row, and so interrupts no work of the server.
     has_ended_queue_wait: bool = False
-    #: The responses whose `with` blocks it has left, which Locust then does not report.
-    unreported_responses: tuple[Any, ...] = ()
+    #: For each success whose `with` block it has left, the function that turns that into a failure.
+    withdrawals: tuple[Callable[[BaseException], None], ...] = ()
 
 
 class _Attributes(dict[str, Any]):

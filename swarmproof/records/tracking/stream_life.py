@@ -303,6 +303,11 @@ class StreamLife:
         patience_ns = overdue_after_ns(max(self._first.longest_ns, self._gaps.longest_ns))
         return self.is_open and self._event_ns > 0 and now_ns - self.held_ns - self._event_ns <= patience_ns
 
+    @property
+    def was_interrupted_in_silence(self) -> bool:
+        """Whether an exception has ended a wait that was longer than the time for which data had come."""
+        return self._interrupted is not None and self._interrupted[0] - self.last_ns > self.last_ns - self._head_ns
+
     @bookkeeping
     def heartbeat(self, arrived_ns: int) -> None:
         """Data that belongs to no event had arrived at this time. It only shows that the connection lives."""

@@ -82,10 +82,10 @@ def test_a_success_without_a_response_shows_no_liveness(tmp_path: Path, client: 
 
 
 @extended
-def test_recovery_is_unknown_if_the_script_hides_failures(tmp_path: Path) -> None:
+def test_an_outage_is_seen_although_the_script_handles_its_errors(tmp_path: Path) -> None:
     found = run(tmp_path, "hides_errors", Trouble(FAILS, 120, 4), seconds=9)
     assert found.server.count(FAILS)
-    assert (found.verdict, found.observed) == ("unknown", {("silence", "GET /")}), found.result.output
+    assert (found.verdict, ("outage", "GET /") in found.observed) == ("missed", True), found.result.output
 
 
 @pytest.mark.extended

@@ -157,18 +157,17 @@ def test_the_outcome_is_what_a_with_block_says() -> None:
             pass
         with client.get("/", name="raised", catch_response=True):
             raise ResponseError("raised")
-        with pytest.raises(KeyError), client.get("/", name="own mistake", catch_response=True):
+        with pytest.raises(KeyError), client.get("/", name="handled", catch_response=True):
             raise KeyError("mine")
         with client.get("/", name="first", catch_response=True) as response:
             response.request_meta["name"] = "renamed"
         with pytest.raises(LocustError):
             client.get("/").failure("without catch_response")
-    assert dict(heard.good) == {"found": 1, "renamed": 1, "/": 1}
+    assert dict(heard.good) == {"found": 1, "renamed": 1, "/": 1, "handled": 1}
     assert set(heard.bad) == {
         ("lost", str(CatchResponseError("no"))),
         ("bad", f"URL {server.url}/status?code=500: code=500"),
         ("raised", "raised"),
-        ("own mistake", "the scenario's code raised: KeyError"),
     }
 
 

@@ -107,7 +107,7 @@ def throw(error: Exception) -> None:
         (lambda response: response.request_meta.update(name="other"), ("other", 3, 0, 12)),
         (lambda response: response.request_meta.update(exception=ValueError()), ("item", 3, 3, 12)),
         (lambda _: throw(ResponseError("wrong")), ("item", 3, 3, 12)),
-        (lambda _: throw(KeyError("id")), ("item", 3, 3, 0)),
+        (lambda _: throw(KeyError("id")), ("item", 3, 0, 12)),
     ],
 )
 def test_a_block_records_its_request_once(block: Any, row: tuple[Any, ...], listens: bool) -> None:

@@ -78,7 +78,7 @@ def _has_final_counts(case: Case) -> bool:
 
 
 def withheld_responses(latency: LatencyStore) -> Iterator[str]:
-    """Describe the requests that the script has kept out of the statistics, as Locust allows."""
+    """Describe the requests that the script has kept out of the statistics, by not using their `with` block."""
     controls = [counts.control for counts in latency.evidence.counts.processes.values()]
     if count := sum(max(0, control.withheld - control.withheld_errors) for control in controls):
         yield f"{plural(count, 'request')} with catch_response=True that no with block reported"

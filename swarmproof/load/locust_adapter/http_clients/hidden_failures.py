@@ -11,7 +11,6 @@ from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
 from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.task_failures import note_task_failure
 from swarmproof.records.tracking.user_life import count_late_failure, life_of, sender_of
 
 #: No server gives up on an idle connection sooner than this.
@@ -70,4 +69,3 @@ def fail_afterwards(
     life = life_of(getcurrent())
     recorder.latency.fail_afterwards(operation, return_ns, time.monotonic_ns(), sender_of(life, class_name))
     count_late_failure(life, operation, class_name)
-    note_task_failure(operation)

@@ -1,9 +1,9 @@
 """Requests of Locust's own HTTP clients for which no `request` event is fired.
 
 HttpUser and FastHttpUser report a request when it ends. One that is still in flight when its user is stopped is
-recorded here, with the time that it had waited. So is one whose `with` block was left by an exception that the task
-did not handle. (Handling such an exception is Locust's documented way to leave a request out.) Requests that
-their libraries send again are noticed here too, and streamed responses are handed to `stock_streams`.
+recorded here, with the time that it had waited. One whose `with` block is left by an exception counts as
+`raised_blocks` says. Requests that their libraries send again are noticed here too, and streamed responses are handed
+to `stock_streams`.
 """
 
 import functools
@@ -21,7 +21,7 @@ from locust import User, clients
 from locust.contrib import fasthttp
 from locust.env import Environment
 from locust.event import EventHook
-from locust.exception import StopUser
+from locust.exception import CatchResponseError
 from requests import PreparedRequest, RequestException, Response
 from requests import Timeout as RequestsTimeout
 from urllib3 import Retry
@@ -29,9 +29,15 @@ from urllib3 import Retry
 from swarmproof.load.locust_adapter.http_clients.caught_responses import keep_ok_from_raising
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     DROPPED,
+    fail_afterwards,
     observe_resend,
     observe_unfinished_body,
     was_closed_while_idle,
+)
+from swarmproof.load.locust_adapter.http_clients.raised_blocks import (
+    fail_if_unhandled,
+    is_stream_given_up,
+    withdraw_successes,
 )
 from swarmproof.load.locust_adapter.http_clients.request_watches import WATCHES
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, leave_observed, observing
@@ -345,50 +351,63 @@ def _tracking_exit(leave: Callable[..., Any]) -> Callable[..., Any]:
             streamed.before_exit(self, error)
         try:
             is_handled = leave(self, kind, error, trace)
+            if error is not None and not is_handled and self._manual_result is None:
+                if had_error is not None:  # otherwise it is no part of the load, or an earlier block has reported it
+                    _report_raised_block(self, leave, error, streamed)
+            elif streamed:
+                streamed.reported()
         except ENDINGS:  # of a listener
             note_hidden_exception(error)
-            raise
-        try:
-            is_unreported = error is not None and not is_handled and self._manual_result is None
-            if streamed and not is_unreported:
-                streamed.reported()
-            if is_unreported:
-                if isinstance(error, GreenletExit) and streamed and not _has_failed(self):
-                    _record(self, OK, streamed.head_ns)  # it was answered, and its stream is open
-                elif isinstance(error, GreenletExit):
-                    _record(self, CANCELLED)
-                elif isinstance(error, StopUser) and _has_failed(self):
-                    _record(self, FAILED)
-                elif isinstance(error, Timeout) and _has_failed(self):
-                    # FastHttpUser makes the script's timeout the response's error, which the block has raised again.
-                    _record(self, FAILED)
-                    note_loss(getcurrent(), time.monotonic_ns())
-                else:
-                    exception_state(error).unreported_responses += (self,)
-                    control_counts.withheld += 1
-        except Exception as internal:
-            internal_errors.add_and_log(internal)
             raise
         return is_handled
 
     return tracked
 
 
-def _on_user_error(exception: Any = None, **_: Any) -> None:
-    if (has_failed := record_unreported(exception)) is not None:
-        note_loss(getcurrent(), time.monotonic_ns() if has_failed else None)
+def _report_raised_block(
+    response: Any, leave: Callable[..., Any], error: BaseException, streamed: StockStream | None
+) -> None:
+    """Report a request that Locust has left out, because `error` has ended its block."""
+    if not _has_failed(response) and _record_without_event(response, error, streamed):
+        return
+    state = greenlet_state(getcurrent())
+    state.last_success = None
+    leave(response, None, None, None)
+    if streamed:
+        streamed.reported()
+    if success := state.last_success:
+        fail_if_unhandled(error, functools.partial(_withdraw, *success, sender_of(state.life)))
 
 
-def record_unreported(exception: Any) -> bool | None:
-    """Record the requests whose `with` blocks this exception left. Returns whether the last had failed by itself."""
-    has_failed = None
-    state = exception_state(exception)
-    responses, state.unreported_responses = state.unreported_responses, ()
-    for response in responses:
-        control_counts.withheld -= 1
+@bookkeeping
+def _record_without_event(response: Any, error: BaseException, streamed: StockStream | None) -> bool:
+    """Record a good response if its user is stopped, or the script gives it up or rejects it; otherwise False."""
+    if isinstance(error, GreenletExit):
+        if streamed:  # it was answered, and its stream is open
+            _record(response, OK, streamed.head_ns)
+        else:
+            _record(response, CANCELLED)
+    elif streamed and streamed.life and is_stream_given_up(error):
+        event, since_ns, now_ns = response.request_meta, streamed.life.last_ns, time.monotonic_ns()
+        operation, life = recorder.names.operation(event["request_type"], event["name"]), life_of(getcurrent())
+        count_foreign_request(life, operation, CANCELLED, now_ns - since_ns, now_ns)
+        recorder.latency.cancelled(operation, since_ns, since_ns, now_ns, sender_of(life))
+    elif isinstance(error, AssertionError):
         _record(response, FAILED)
-        has_failed = _has_failed(response)
-    return has_failed
+        note_loss(getcurrent(), None)  # no lost request explains the exception
+    else:
+        return False
+    return True
+
+
+def _withdraw(operation: str, return_ns: int, class_name: str, error: BaseException) -> None:
+    method, _, name = operation.partition(" ")
+    failure = CatchResponseError(f"the scenario's code raised: {type(error).__name__}")
+    fail_afterwards(StockStream.stats, method, name, return_ns, failure, class_name=class_name)
+
+
+def _on_user_error(exception: Any = None, **_: Any) -> None:
+    withdraw_successes(exception)
 
 
 def _has_failed(response: Any) -> bool:
@@ -399,12 +418,8 @@ def _has_failed(response: Any) -> bool:
 def _record(response: Any, outcome: int, return_ns: int = 0) -> None:
     event = response.request_meta
     operation = recorder.names.operation(event["request_type"], event["name"])
-    took_ns, error = int((event["response_time"] or 0) * 1e6), event["exception"] if outcome == FAILED else None
-    record_request(
-        operation, took_ns, return_ns or time.monotonic_ns(), outcome, response=event["response"], error=error
-    )
-    if outcome == FAILED and _has_failed(response):  # otherwise the exception has failed the request
-        note_task_failure(operation)
+    took_ns = int((event["response_time"] or 0) * 1e6)
+    record_request(operation, took_ns, return_ns or time.monotonic_ns(), outcome, response=event["response"])
 
 
 def record_request(

@@ -22,6 +22,7 @@ from swarmproof.protocols.event_stream import Event, EventParser, check_response
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.peer_watch import PeerWatch
 from swarmproof.records.tracking.stream_life import StreamLife, fails_block, mark_counted
+from swarmproof.records.tracking.task_failures import note_task_failure
 from swarmproof.records.tracking.timed_events import ALREADY_READ, RawEvents, timed_events
 
 
@@ -134,6 +135,7 @@ class StockStream:
             operation, return_ns = self._success
             method, _, name = operation.partition(" ")
             fail_afterwards(self.stats, method, name, return_ns, error)
+            note_task_failure(operation)
 
     def before_exit(self, response: Any, raised: BaseException | None) -> None:
         """Its `with` block is ending. Have Locust report a failure of the body, whoever handles the exception."""
