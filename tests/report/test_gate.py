@@ -210,3 +210,8 @@ def hanging(waits_s: list[int]) -> Contents:
 )
 def test_requests_that_still_wait_rule_out_a_pass(base, run, expected):
     assert outcome("p90 > +25%", hanging(base), hanging(run)) == expected
+
+
+@pytest.mark.parametrize(("run", "expected"), [([20] * 7, UNKNOWN), ([20], KEPT), ([], KEPT)])
+def test_hung_requests_may_be_further_failures(run, expected):
+    assert outcome("fail_ratio > +0.1%", hanging([]), hanging(run)) == expected

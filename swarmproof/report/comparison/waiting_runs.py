@@ -21,14 +21,14 @@ _ALIKE: Final = 2
 
 
 def open_waits_text(change: Change, base_s: float, base: Contents, run: Contents) -> str:
-    """Return why a limit on a time that has passed is unknown, as the same threshold would be; or ""."""
-    if not (change.above and change.statistic.can_be_time):
+    """Return why a limit on a time or on failures that has passed is unknown, as the same threshold would be."""
+    if not (change.above and (change.statistic.can_be_time or change.statistic.counts_failures)):
         return ""
-    allowed_s = change.limit(base_s)
+    allowed, unit = change.limit(base_s), "s" if change.statistic.can_be_time else None
     # Unlike a threshold, a compared figure without a name includes the intervals between pushes.
     intervals = [] if change.operation else sorted(run.latency.evidence.intervals & set(run.latency.request_rows()))
     limits = (
-        Limit(change.text, "", change.metric, name, None, None, "<=", allowed_s, "s", aborts=False)
+        Limit(change.text, "", change.metric, name, None, None, "<=", allowed, unit, aborts=False)
         for name in (change.operation, *intervals)
     )
     return next(filter(None, (_why_unknown(limit, base, run) for limit in limits)), "")
@@ -38,7 +38,7 @@ def _why_unknown(limit: Limit, base: Contents, run: Contents) -> str:
     before, after = _samples_of(base, limit), _samples_of(run, limit)
     if not (after and (why := decide(OfSamples(Standing.MET, None, after.limit, run, after), Caller.COMPARE).why)):
         return ""
-    is_as_in_base = before and _waited_s(after, run) <= _ALIKE * _waited_s(before, base)
+    is_as_in_base = limit.bounds_waits and before and _waited_s(after, run) <= _ALIKE * _waited_s(before, base)
     return "" if is_as_in_base else f"in the run, {why.sentence}"
 
 

@@ -64,13 +64,17 @@ def _has_ended(selection: Selection) -> bool:
     return any(selection.store.outcomes()[outcome] for outcome in (OK, FAILED))
 
 
+def hung_after_us(ended: Histogram) -> float:
+    """Return from when on a task or a request has hung, given the times of those that ended."""
+    return max(HUNG_FACTOR * ended.percentile_us(_USUAL_PERCENT), ended.max_us, BLOCKED_AFTER_S * US_PER_S)
+
+
 def _hung_runs(tasks: LatencyStore, stage: Stretch | None) -> Histogram:
     """Return how long the runs that hung had lasted. A task that has never completed has no usual length."""
     found = []
     for name, cut in tasks.rows.unanswered.items():
         if (ended := tasks.rows.totals[name]).outcomes[OK]:
-            times = ended.histogram(RESPONSE)
-            least_us = max(HUNG_FACTOR * times.percentile_us(_USUAL_PERCENT), times.max_us, BLOCKED_AFTER_S * US_PER_S)
+            least_us = hung_after_us(ended.histogram(RESPONSE))
             if stage is None:
                 found.append(cut.histogram(RESPONSE).above(least_us))
                 continue

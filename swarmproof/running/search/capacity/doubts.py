@@ -23,10 +23,14 @@ class StepLimits:
     contents: Contents
 
     def unproven(self) -> Iterator[Breach]:
-        """Yield the time limits that were met only without what hung or left no sample. They fail the step."""
-        for limit in (limit for limit in self.goal.limits if limit.bounds_waits):
+        """Yield the limits that were met only without what hung, or left no time. They fail the step."""
+        times = [(limit, Cause.WAITS | Cause.UNRECORDED) for limit in self.goal.limits if limit.bounds_waits]
+        failures = [limit for limit in self.goal.limits if limit.statistic.counts_failures]
+        if not (failures or self.goal.tolerated):
+            failures = [self.goal.failure_limit]
+        for limit, causes in (*times, *((limit, Cause.WAITS) for limit in failures)):
             for one in expanded(self.window.store, limit):
-                if why := self._why(one, Outcome.MET, Cause.WAITS | Cause.UNRECORDED):
+                if why := self._why(one, Outcome.MET, causes):
                     yield Breach(name_of(limit), why.text if one == limit else f"{one.left}: {why.text}")
 
     def why_undecided(self, breaches: Sequence[Breach]) -> str:

@@ -10,6 +10,7 @@ from swarmproof.judge.checks.performance.doubts.flattered_times import (
     why_quick_failures_may_hide_a_miss,
 )
 from swarmproof.judge.checks.performance.doubts.folded_names import why_folded_names_may_miss
+from swarmproof.judge.checks.performance.doubts.hung_requests import why_hung_requests_may_miss
 from swarmproof.judge.checks.performance.doubts.memory_gaps import why_memory_gaps_may_decide
 from swarmproof.judge.checks.performance.doubts.readings import (
     OfComparedLimit,
@@ -143,6 +144,12 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         lambda on: why_unended_waits_may_miss(on.run, on.limit, on.samples.selection),
         "Requests, tasks, blocks or streams [had not ended](load-account.md#unanswered-requests) with the load, and "
         "took more of the users' time than the percentile leaves out.",
+        omitted=_WHILE_RUNNING,
+    ),
+    Doubt(
+        "hung-requests", Cause.WAITS, _MET, OfSamples,
+        lambda on: why_hung_requests_may_miss(on.samples, on.run.info),
+        "A `fail_ratio` would be missed if the requests that [hung](thresholds.md#requests-that-hang) had failed.",
         omitted=_WHILE_RUNNING,
     ),
     Doubt(

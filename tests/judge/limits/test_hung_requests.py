@@ -1,0 +1,77 @@
+"""A `fail_ratio` limit is unknown if the requests that hung would miss it. The load has 400 successes of 10 ms."""
+
+import pytest
+
+from swarmproof.judge.case import Case
+from swarmproof.judge.checks.performance import thresholds
+from swarmproof.judge.history import History
+from swarmproof.judge.limit_language.limits import parse
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents
+from swarmproof.running.search.capacity.doubts import StepLimits
+from swarmproof.running.search.capacity.goal import Goal
+from swarmproof.running.search.capacity.window import Window
+from tests.judge.limits.load import LENGTH_S, START_S, Load, facts_with, judged, ns
+
+
+def with_waits(name, since_s, load=None):
+    load = load or Load()
+    for at_s in since_s:
+        load.recorder.cancelled(name, ns(at_s), ns(at_s), ns(LENGTH_S - 0.001))
+    return load.store()
+
+
+def with_polls(names):
+    load = Load()
+    for number, name in enumerate(names):
+        load.recorder.record(name, ns(number), ns(number), ns(number + 5))
+    return load
+
+
+@pytest.mark.parametrize(
+    ("limit", "since_s", "holds"),
+    [
+        ("fail_ratio < 1%", [3, 5, 7, 9, 11], None),
+        ("fail_ratio < 1%", [3, 5, 7, 9], True),
+        ("fail_ratio <= 0%", [18], None),
+        ("fail_ratio <= 0%", [19.2, 19.85], True),
+        ("fail_ratio{GET /cart} < 1%", [3, 5, 7], None),
+        ("fail_ratio{GET /items} < 1%", [3, 5, 7], True),
+        ("fail_ratio{*} < 1%", [3, 5, 7], None),
+        ("fail_ratio over 5s < 2%", [3, 3, 3], None),
+        ("fail_ratio over 5s < 2%", [1, 8, 15], True),
+    ],
+)
+def test_hung_requests_count_as_failures_would(limit, since_s, holds):
+    assert judged(with_waits("GET /cart", since_s), limit) == (holds, 0)
+
+
+@pytest.mark.parametrize(
+    ("returned", "name", "waited_s", "holds"),
+    [
+        (["GET /poll"] * 3, "GET /poll", 7, True),
+        (["GET /poll"] * 3, "GET /poll", 11, None),
+        (["GET /poll/1", "GET /poll/2"], "GET /poll/3", 4.5, True),
+        ([], "GET /poll", 2, True),
+        ([], "GET /poll", 4.5, None),
+    ],
+)
+def test_a_long_poll_is_compared_with_those_that_returned(returned, name, waited_s, holds):
+    store = with_waits(name, [LENGTH_S - waited_s], with_polls(returned))
+    assert judged(store, "fail_ratio <= 0%") == (holds, 0)
+
+
+@pytest.mark.parametrize(
+    ("tolerated", "holds"), [("unrecovered", True), ("unrecovered{GET /cart}", True), ("unrecovered{GET /items}", None)]
+)
+def test_the_user_can_declare_that_requests_may_wait(tolerated, holds):
+    facts = facts_with("fail_ratio <= 0%") | {"tolerate": [tolerated]}
+    case = Case(History([]), latency=with_waits("GET /cart", [3]), facts=facts)
+    assert [row["holds"] for row in thresholds.assess(case).evidence["results"]] == [holds]
+
+
+@pytest.mark.parametrize(("bound", "hung", "fails"), [(None, 5, True), (None, 2, False), ("< 5%", 5, False)])
+def test_they_fail_a_step_of_a_capacity_search(tmp_path, bound, hung, fails):
+    store, goal = with_waits("GET /cart", range(hung)), Goal((parse("fail_ratio", bound),) if bound else ())
+    window = Window(store, START_S, START_S + LENGTH_S - 1, START_S + LENGTH_S + 1)
+    assert any(StepLimits(goal, window, Contents(RunDirectory(tmp_path), latency=store)).unproven()) == fails
