@@ -9,6 +9,7 @@ from swarmproof.core.units import MS_PER_S
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limits import Limit, Stretch, ThresholdError, parse, sides_of
+from swarmproof.judge.limit_language.phases import stretches_for
 from swarmproof.judge.limit_language.selectors import limit_on, store_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.outages.charts import time_axis
@@ -33,7 +34,7 @@ def missed_limits(contents: Contents) -> list[dict[str, Any]]:
         measured = axis.start if store is contents.latency else int(contents.latency.span().begin_s)
         whole = measured, max([axis.stop, *(at_s + 1 for at_s in own.seconds()[-1:])])  # a task may end later
         whole = limit.stage.within(whole) if limit.stage and not limit.phase else whole
-        samples = Samples.of(own, limit, thresholds.stretches_for(contents.faults, limit, whole), own.span())
+        samples = Samples.of(own, limit, stretches_for(contents.faults, limit, whole), own.span())
         if samples is None or (samples.info and not samples.info.is_time):
             continue
         steps = _of_windows(samples, axis.step) if limit.window_s else _of_periods(samples, range(*whole, axis.step))

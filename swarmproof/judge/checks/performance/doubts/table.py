@@ -79,10 +79,12 @@ _NO_RECOVERY: Final = {
     Caller.CAPACITY: "a search has no limit on `recovery`",
     Caller.COMPARE: "a comparison allows for the bounds of a recovery as noise",
 }
-_ONLY_FINAL: Final = {
+_ONLY_FINAL: Final[dict[Caller, str]] = {
     caller: "only the result judges resends, memory and queries" for caller in Caller if caller is not Caller.FINAL
 }
-_ONLY_COMPARE: Final = {caller: "it needs two runs" for caller in Caller if caller is not Caller.COMPARE}
+_ONLY_COMPARE: Final[dict[Caller, str]] = {
+    caller: "it needs two runs" for caller in Caller if caller is not Caller.COMPARE
+}
 
 # fmt: off
 DOUBTS: Final[tuple[Doubt[Any], ...]] = (
