@@ -120,9 +120,9 @@ def _why_unfit(folder: Path, records: Path) -> str:
     for mount in _mount_points():
         if home in mount.parents:
             return f"{mount} is a mount point inside its data folder; keep all data on one file system"
-    for entry in os.scandir(folder):
-        if entry.is_symlink() and home not in Path(entry.path).resolve().parents:
-            return f"{entry.path} links outside its data folder; keep all data in one folder"
+    for entry in folder.iterdir():
+        if entry.is_symlink() and home not in entry.resolve().parents:
+            return f"{entry} links outside its data folder; keep all data in one folder"
     return ""
 
 

@@ -110,6 +110,7 @@ def test_a_disk_of_a_living_run_is_not_taken_away(disk: Disk, guard: Guard) -> N
     second = Disk(disk.mount_point, guard=guard)
     with pytest.raises(DiskError, match="another run uses"):
         second.mount()
+    second._forget()
     assert disk.is_healthy()
 
 

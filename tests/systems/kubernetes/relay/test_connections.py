@@ -35,7 +35,9 @@ class Pipes:
             self._process.stdin.write(data)
 
     def receive(self) -> tuple[int, bytes] | None:
-        return (STDOUT, data) if (data := self._process.stdout.read(65536)) else None
+        with suppress(ValueError, OSError):  # the end of the test closes the pipe
+            return (STDOUT, data) if (data := self._process.stdout.read(65536)) else None
+        return None
 
 
 @pytest.fixture
