@@ -55,11 +55,12 @@ def start(run, url, *options, **more):
 
 
 def fail_over(run, url):
-    """Return the seconds since the start of the load."""
+    """Return the seconds from the start of the load to the moment before the failover."""
     start_ns = run.wait_for(lambda: run.read_json("run.json").get("load", {}).get("start_ns"), "the load")
     run.wait_for(lambda: time.monotonic_ns() - start_ns > AT_S * 1e9, "a baseline")
+    failover_s = (time.monotonic_ns() - start_ns) / 1e9
     urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{url}/failover", b"", 10).close()
-    return (time.monotonic_ns() - start_ns) / 1e9
+    return failover_s
 
 
 def swarmproof(run, *words):
@@ -85,7 +86,9 @@ def assert_judged_as_a_fault(directory, mode, failover_s):
     recovery = contents.stored.check("liveness").facts.recovery
     assert recovery.users[0].affected == 8
     if mode != "slow":
-        assert server.OUTAGE_S - 0.1 < recovery.after_s < server.OUTAGE_S + 2
+        # The recovery counts from the mark, which can come after the failover and before the first failed request.
+        outage_s = contents.fault_at_s(fault) + recovery.after_s - failover_s
+        assert server.OUTAGE_S - 0.1 < outage_s < server.OUTAGE_S + 2
     if mode == "lossy":
         assert contents.result.decision.losses[0].fault.endswith("failover")
 
