@@ -7,7 +7,7 @@ So a figure has two bounds, and a limit is decided only if both are on the same 
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
@@ -130,13 +130,14 @@ class Diverted:
         for seconds in self.rows.values():
             for at_s, row in seconds.items():
                 by_second.setdefault(at_s, []).append(row)
-        shared = {column.name: getattr(self.samples, column.name) for column in fields(Samples)}
-        if self.samples.limit.is_of_distribution:
-            shared["info"] = None  # so that all figures come from `times`
-        classes = self.samples.store.evidence.load.classes
+        samples = self.samples
+        info = None if samples.limit.is_of_distribution else samples.info  # without it, all figures come from `times`
+        classes = samples.store.evidence.load.classes
         running = [classes[name].running for name in {diversion.user_class for diversion in self.rows} & classes.keys()]
         return figure(
-            _Bound(**shared, recorded=self.samples, diverted=by_second, running=running, is_highest=is_highest)
+            samples.viewed_as(
+                _Bound, info=info, recorded=samples, diverted=by_second, running=running, is_highest=is_highest
+            )
         )
 
 

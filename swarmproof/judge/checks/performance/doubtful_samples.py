@@ -1,7 +1,7 @@
 """Limits on a class or task that depend on samples which may or may not belong to it."""
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from swarmproof.core.message import Message
@@ -26,12 +26,8 @@ class _WithDoubtful(Samples):
     @cached_property
     def outcomes(self) -> tuple[int, int, int]:
         ok, failed, unknown = super().outcomes
-        added = replace(Samples(**_fields_of(self)), store=self.doubtful, request=None).outcomes  # type: ignore[arg-type]
+        added = self.viewed_as(Samples, store=self.doubtful, request=None).outcomes
         return ok + added[0] * (self.adds_all or self.limit.is_of_distribution), failed + added[1], unknown + added[2]
-
-
-def _fields_of(samples: Samples) -> dict[str, object]:
-    return {column.name: getattr(samples, column.name) for column in fields(Samples)}
 
 
 def why_doubtful_samples_may_decide(
@@ -43,7 +39,7 @@ def why_doubtful_samples_may_decide(
         return None
     answer = None if measured is None else limit.holds(measured)
     for adds_all in (True, False):
-        other = figure(_WithDoubtful(**_fields_of(samples), doubtful=doubtful, adds_all=adds_all))  # type: ignore[arg-type]
+        other = figure(samples.viewed_as(_WithDoubtful, doubtful=doubtful, adds_all=adds_all))
         # Some other choice of the doubtful samples may give a spread that lies beyond both of these.
         if other is not None and (limit.statistic.is_unordered or limit.holds(other) is not answer):
             count = sum(doubtful.outcomes()[:3])

@@ -1,8 +1,9 @@
 """What a limit measures in the records of a load, the same live and at the end."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from functools import cached_property
+from typing import Any
 
 from swarmproof.core.message import Message
 from swarmproof.judge.limit_language.limit_names import all_names, find_metric, find_request, why_unusable
@@ -103,6 +104,10 @@ class Samples:
 
     def within(self, *stretches: Stretch) -> Samples:
         return replace(self, stretches=stretches)
+
+    def viewed_as[View: Samples](self, kind: type[View], /, **changes: Any) -> View:
+        """Return these samples as another class, which measures them in its own way. `changes` has its own fields."""
+        return kind(**{column.name: getattr(self, column.name) for column in fields(Samples)} | changes)
 
     def windows(self) -> Iterable[Samples]:
         """Return the parts that must each keep the limit."""

@@ -5,9 +5,8 @@ with another clock, and the runs of earlier releases.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import US_PER_S
@@ -37,7 +36,7 @@ class _Reading(Samples):
         return self._plain((earliest, first), (stop, latest))
 
     def _plain(self, *periods: Stretch) -> Samples:
-        return Samples(**_fields_of(self)).within(*_common(self.stretches, periods))
+        return self.viewed_as(Samples, stretches=_common(self.stretches, periods))
 
     @cached_property
     def times(self) -> Histogram:
@@ -88,10 +87,6 @@ class _Reading(Samples):
         return count / length_s if length_s else None
 
 
-def _fields_of(samples: Samples) -> dict[str, Any]:
-    return {column.name: getattr(samples, column.name) for column in fields(Samples)}
-
-
 def _common(stretches: Sequence[Stretch], periods: Sequence[Stretch]) -> list[Stretch]:
     parts = ((max(one[0], other[0]), min(one[1], other[1])) for one in stretches for other in periods)
     return [(first, stop) for first, stop in parts if first < stop]
@@ -104,9 +99,9 @@ def _readings(samples: Samples) -> Iterator[Samples]:
     (first, stop), (earliest, latest) = stage.seconds, stage.widest_seconds
     stretches = [(earliest if one == first else one, latest if end == stop else end) for one, end in samples.stretches]
     limit = replace(samples.limit, stage=replace(stage, seconds=stage.widest_seconds, weights={}))
-    widened: dict[str, Any] = _fields_of(samples) | {"limit": limit, "stretches": stretches}
+    widened = replace(samples, limit=limit, stretches=stretches)
     for adds_high, adds_low in ((True, False), (False, True), (True, True), (False, False)):
-        yield _Reading(**widened, stage=stage, adds_high=adds_high, adds_low=adds_low)
+        yield widened.viewed_as(_Reading, stage=stage, adds_high=adds_high, adds_low=adds_low)
 
 
 def why_shared_seconds_may_decide(

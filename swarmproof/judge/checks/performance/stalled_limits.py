@@ -2,10 +2,10 @@
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from enum import Flag, auto
 from functools import cache, cached_property, partial
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 
@@ -104,27 +104,25 @@ class _BestSpread(Samples):
 def without_delays(samples: Samples, delays: Delays = Delays.ALL) -> Samples | None:
     """Return the samples as they might have been at best; None if the delays cannot have made their figure worse."""
     store, limit, info = samples.store, samples.limit, samples.info
-    shared = {column.name: getattr(samples, column.name) for column in fields(Samples)}
     if limit.statistic.is_unordered:
         delay_s = _most_delay_s(samples, delays)
-        return _BestSpread(**shared, delay_s=delay_s) if delay_s else None
-    without_info: dict[str, Any] = shared | {"info": None}
+        return samples.viewed_as(_BestSpread, delay_s=delay_s) if delay_s else None
     on_time_in = _on_time(samples) if Delays.LATENESS in delays else None
     if not (Delays.STALLS in delays and (stalls := store.evidence.stalls)):
-        return _BestTimes(**without_info, times_in=on_time_in) if on_time_in else None
+        return samples.viewed_as(_BestTimes, info=None, times_in=on_time_in) if on_time_in else None
     if limit.statistic.is_ratio:
         timeouts = possible_timeouts(store.viewed if samples.task else store, samples.request)
         raised = store.evidence.raised_calls(CallFailure.TIMEOUT) if samples.raised else {}
         timeouts.update({at_s: count for at_s, count in raised.items() if stalls.long(at_s, at_s + 1)})
-        return _BestRatio(**shared, timeouts=timeouts) if limit.is_upper and timeouts else None
+        return samples.viewed_as(_BestRatio, timeouts=timeouts) if limit.is_upper and timeouts else None
     if not limit.is_of_distribution:
-        return _BestThroughput(**shared)
+        return samples.viewed_as(_BestThroughput)
     if not limit.is_upper or (info and not info.is_time):
         return None
     since_s = min((start for start, _ in samples.stretches), default=math.inf) - _LOOK_BACK_S
     recent = stalls.within(since_s, math.inf)
     discount = StallDiscount(store, recent, partial(times_in, samples), samples.stretches, on_time_in)
-    return _BestTimes(**without_info, times_in=discount.times)
+    return samples.viewed_as(_BestTimes, info=None, times_in=discount.times)
 
 
 def _most_delay_s(samples: Samples, delays: Delays) -> float:

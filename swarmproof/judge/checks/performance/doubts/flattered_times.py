@@ -7,9 +7,9 @@ nothing else.
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, Final
+from typing import Final
 
 from swarmproof.core.message import LOOK_UP_SLOW, SEE_EXAMPLES, Message
 from swarmproof.core.units import NS_PER_S, US_PER_S
@@ -54,8 +54,7 @@ def why_quick_failures_may_hide_a_miss(reading: OfSamples) -> Message | None:
     quick = Counter[int]()
     for name in [samples.request] if samples.request else samples.store.request_rows():
         quick.update(_quick_failures(samples.store, name, limit.value))
-    shared: dict[str, Any] = {column.name: getattr(samples, column.name) for column in fields(Samples)}
-    figure = reading.figure(_WithoutQuickFailures(**shared, quick=quick)) if quick.total() else None
+    figure = reading.figure(samples.viewed_as(_WithoutQuickFailures, quick=quick)) if quick.total() else None
     if figure is None or limit.holds(figure):
         return None
     failures = plural(samples.total_of(quick), "quick failure")
