@@ -19,7 +19,8 @@ from tests.ground_truth.clauses.instrumenting import Clause, Rules
 from tests.ground_truth.clauses.trial import Memory, Trial
 
 RULES = re.compile(
-    r"judge/outages/|records/service/|availability/(liveness|outages|unserved|slowdowns)|judge/.*/backlogs|loads/spikes"
+    r"judge/outages/|records/service/|judge/.*/backlogs|loads/spikes"
+    r"|availability/(liveness|write_recovery|recovery_evidence|outages|unserved|slowdowns)"
 )
 #: These are tested with the reports, the histories and the tasks.
 OTHERS = re.compile(r"/(charts\.py|history\.py|task_)")

@@ -1,77 +1,49 @@
 """The liveness check: did everything that once worked keep working, or work again by the recovery deadline?
 
 The request names are judged by their outages, after faults (`Case.impacts`) and without one (`Case.unplanned_outages`).
-Each is an observation. Two kinds of write have no request name of their own, so after a fault they are looked up in
-the history: those that share a name with reads, as in transactions, and a ledger's writes through a client such as
-psycopg, which reports no requests to Locust.
+Each is an observation. `write_recovery` judges the writes that have no request name of their own.
 """
 
-import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import pairwise
-from typing import Any, NamedTuple
-
-import numpy as np
+from typing import Any
 
 from swarmproof.core.listing import name_some
-from swarmproof.core.message import SEE_REQUESTS, Message
-from swarmproof.core.units import NS_PER_S
+from swarmproof.core.message import SEE_REQUESTS
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import unplanned_outages
-from swarmproof.judge.checks.availability.fault_words import end_in_words, end_of, fault_title
-from swarmproof.judge.checks.availability.longer_runs import how_to_decide, work_beyond_deadline
-from swarmproof.judge.checks.availability.outages import DECISIVE, late_recovery, logout_in, of_impacts, why_unrecovered
-from swarmproof.judge.checks.availability.reconnections import continued_drops, missing_reconnections, reconnections
-from swarmproof.judge.checks.availability.recovery_time import recoveries_of, recovery_of
+from swarmproof.judge.checks.availability.fault_words import end_in_words, fault_title
+from swarmproof.judge.checks.availability.longer_runs import work_beyond_deadline
+from swarmproof.judge.checks.availability.outages import DECISIVE, logout_in, of_impacts, why_unrecovered
+from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
+from swarmproof.judge.checks.availability.recovery_evidence import recovery_time_of, too_rare_names
+from swarmproof.judge.checks.availability.recovery_findings import NAME, observation_of, unproven
 from swarmproof.judge.checks.availability.slowdowns import raised_medians, slowdown_findings
 from swarmproof.judge.checks.availability.spikes import with_unjudged_peaks
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
+from swarmproof.judge.checks.availability.write_recovery import WriteRecovery, recovery_of_writes, unrecovered_ledgers
 from swarmproof.judge.finding import Finding
-from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.holding import only_holds
-from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
+from swarmproof.judge.kinds import LATE_RECOVERY, NO_FAILOVER, UNPROVEN_RECOVERY
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.rulings import attributed
 from swarmproof.judge.outages.affected import WITH_HISTORY
-from swarmproof.judge.outages.baseline import IN_A_ROW
 from swarmproof.judge.outages.decision.rule import State
-from swarmproof.judge.outages.detection import MISSING_REQUESTS, ON_START_REQUESTS, RELAPSE_S, Impact, Outage
-from swarmproof.judge.outages.impact import Outages
-from swarmproof.judge.outages.periods import TOO_RARE
+from swarmproof.judge.outages.detection import Impact, Outage
 from swarmproof.judge.outages.recovery import RecoveryTime, length_text
 from swarmproof.judge.outages.subjects import in_words
 from swarmproof.judge.questions import FAILING
-from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.traffic.dependence import USE_ALL_NODES, describe_dependence, faults_without_failover
-from swarmproof.judge.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, Examined, plural
-from swarmproof.records.histories.ledgers import LEDGER
+from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Examined, plural
 from swarmproof.records.measurements.latency import FAILED, OK, LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.stream_waits import ANSWERED
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.run.observations import Observation, tolerate_options
-
-NAME = "liveness"
+from swarmproof.records.run.observations import Observation
 
 _NO_OUTAGE = "no outage"
-
-#: A write sent less than this (or half the bound) before the deadline says nothing about whether the store recovered.
-FAIR_CHANCE_NS = NS_PER_S
-#: The subject of the findings about recorded writes.
-_WRITES = "writes"
-
-
-class WriteRecovery(NamedTuple):
-    """What the recorded writes show about the recovery from the last fault."""
-
-    finding: Finding
-    evidence: dict[str, Any]
-    #: How many were tried after the last heal, and when the first succeeded.
-    tried: int
-    first_after_s: float
 
 
 def assess(case: Case) -> Assessment:
@@ -92,30 +64,7 @@ def _assess_outages(case: Case) -> Assessment:
         if raised := raised_medians(case):
             result = replace(result, evidence={"recovery": RecoveryTime(raised_medians=raised).to_json()})
         return replace(result, observations=silences)
-    after_s, _, at_least_s = recovery_of(case)
-    after_s = None if result.verdict == UNKNOWN else after_s
-    timeouts_s = (
-        outage.timed_out_s - impact.begin_s
-        for impact in case.impacts
-        if not impact.fault.traits.acts_in_turn
-        for outage in impact.outages.values()
-    )
-    faults = recoveries_of(case)
-    lengths_s = [round(outage.length_s, 4) for outage in unplanned]
-    recovery = RecoveryTime(
-        after_s=after_s,
-        at_least_s=at_least_s,
-        too_rare=_too_rare(case),
-        timed_out_s=round(max([0.0, *timeouts_s]), 4),
-        first_after_s=_first_recovery_s(case.impacts),
-        keeps_dropping=bool(continued_drops(case)),
-        users=[impact.users for impact in case.impacts if impact.users],
-        faults=faults,
-        slowdowns=[slow for impact in case.impacts for slow in impact.slowdowns.values()],
-        raised_medians=raised_medians(case),
-        unplanned_at_s=unplanned_outages.longest_at_s(case),
-        is_unplanned=after_s in lengths_s and all(found.after_s != after_s for found in faults),
-    )
+    recovery = recovery_time_of(case, is_decided=result.verdict != UNKNOWN)
     result = replace(result, evidence=result.evidence | {"recovery": recovery.to_json()})
     if unplanned:
         result = _with_unplanned(case, result)
@@ -132,12 +81,6 @@ def _with_unplanned(case: Case, result: Assessment) -> Assessment:
         evidence=result.evidence | {unplanned_outages.EVIDENCE: unplanned_outages.rows(case, unplanned)},
         observations=(*result.observations, *unplanned_outages.of_incidents(case, unplanned)),
     )
-
-
-def _first_recovery_s(impacts: Sequence[Impact]) -> float:
-    """Return when the requests first worked for a while, if the only fault caused another outage later; otherwise 0."""
-    periods = impacts[0].downtime if len(impacts) == 1 else []
-    return next((round(end_s, 4) for (_, end_s), (next_s, _) in pairwise(periods) if next_s - end_s >= RELAPSE_S), 0.0)
 
 
 def _with_dependence(case: Case, result: Assessment) -> Assessment:
@@ -217,8 +160,8 @@ class _Findings:
 
     def _observe(self, findings: Sequence[Finding]) -> list[Finding]:
         """Add these to the observations, and return those that nothing explains."""
-        self.observations += map(_observation_of, findings)
-        return [found for found in findings if not self._accounting.explanation(_observation_of(found))]
+        self.observations += map(observation_of, findings)
+        return [found for found in findings if not self._accounting.explanation(observation_of(found))]
 
     def _judge_names(self, working: Sequence[str], *, has_names: bool) -> Finding:
         case = self._case
@@ -242,7 +185,7 @@ class _Findings:
     def _judge_ledgers(self) -> list[Finding]:
         if any(found.effect != VALID for found in self._findings):
             return []
-        return self._observe(list(_unrecovered_ledgers(self._case, self._case.outages.requests.latency)))
+        return self._observe(list(unrecovered_ledgers(self._case)))
 
     def _add_unserved(self, unserved: Sequence[Observation]) -> None:
         if first := next((found for found in unserved if not self._accounting.explanation(found)), None):
@@ -276,7 +219,7 @@ def _shown_recovery(
         )
         finding = Finding.of(NAME, VALID, f"{plural(len(working), 'request name')} worked {when}")
         shortage = case.outages.closing.shortage
-        return finding, [_observation_of(_unproven(case, shortage))] if shortage else []
+        return finding, [observation_of(unproven(case, shortage))] if shortage else []
     if not any(part.impacts and part.requests.latency.sources() for part in case.outages.parts) and latency.sources():
         return Finding.of(NAME, VALID, "no user class was pointed at a server that a fault hit"), []
     if only_holds(latency):
@@ -289,8 +232,8 @@ def _shown_recovery(
         later = "inject the fault later, when requests have succeeded"
         step = SEE_REQUESTS if fails_without_faults(latency, case.impacts[0].first) else later
         return Finding.of(NAME, UNKNOWN, text, step), []
-    unproven = _unproven(case, text)
-    return replace(unproven, kind=NAME), [_observation_of(unproven)]  # a tolerance cannot make this a pass
+    finding = unproven(case, text)
+    return replace(finding, kind=NAME), [observation_of(finding)]  # a tolerance cannot make this a pass
 
 
 def fails_without_faults(latency: LatencyStore, fault_s: int) -> bool:
@@ -317,17 +260,6 @@ def _deadlines_without_load(case: Case) -> Iterator[Observation]:
         yield Observation(UNPROVEN_RECOVERY, "", f"{text} of {fault_title(impact.fault)}", next_step=step)
 
 
-def _unrecovered_ledgers(case: Case, latency: LatencyStore) -> Iterator[Finding]:
-    for ledger, was_tried in open_ledgers(case, case.impacts):
-        step = how_to_decide(case)
-        if was_tried and latency.span().end_s >= case.impacts[-1].deadline_s:
-            step = (
-                "see in the server's log why no write is acknowledged; if refusals are expected, as when stock has "
-                f"sold out, add {tolerate_options('unrecovered', [ledger])}"
-            )
-        yield Finding.of(OPEN_OUTAGE, UNKNOWN, _why_open(case, ledger, was_tried), step, subject=ledger)
-
-
 def _earlier_streams(latency: LatencyStore, since_s: int) -> int:
     """Count the requests for streams that still delivered data, but were counted when they were opened."""
     return sum(
@@ -347,64 +279,16 @@ def _examined(case: Case, latency: LatencyStore, writes: WriteRecovery | None) -
     return Examined(count, "requests", (), from_s, max(from_s, to_s))
 
 
-def _observation_of(finding: Finding) -> Observation:
-    """Return a missing recovery as an observation, which a tolerance can explain."""
-    return Observation(
-        finding.kind, finding.subject, finding.sentence, next_step=finding.next_step, details=finding.details
-    )
-
-
-def doubts_of_writes(case: Case) -> Iterator[tuple[float, Message]]:
-    """Like `outages.doubts_of`, for the writes that no request name times. Their requests may have recovered."""
-    if not case.impacts:
-        return
-    accounting, last = Accounting(case), case.impacts[-1]
-    for ledger, was_tried in open_ledgers(case, case.impacts):
-        if not accounting.explanation(Observation(OPEN_OUTAGE, ledger, "")):
-            yield math.inf, Message(_why_open(case, ledger, was_tried))
-    writes = recovery_of_writes(case, last.bound_s)
-    if writes and (found := writes.finding).effect in FAILING and not accounting.explanation(_observation_of(found)):
-        why = Message(found.sentence, found.next_step, found.full_text)
-        yield last.healed_s - last.begin_s + writes.first_after_s, why
-
-
-def _why_open(case: Case, ledger: str, was_tried: bool) -> str:
-    if was_tried:
-        return f"writes to {ledger} had not recovered when the load ended"
-    return f"no write to {ledger} was sent after {end_in_words(case.impacts[-1])}"
-
-
-def _unproven(case: Case, sentence: str) -> Finding:
-    return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, sentence, how_to_decide(case))
-
-
 def _not_checked(case: Case, latency: LatencyStore, outages: dict[str, Outage], untimed: list[str]) -> Iterator[str]:
     healed_s = case.impacts[-1].healed_s
     if untimed:
         yield f"recovery of {name_some(untimed)}: no success after the fault has a response time"
-    if rare := _too_rare(case):
+    if rare := too_rare_names(case):
         yield f"recovery of {_named(rare)}: too rare after the fault, or not requested again"
     if outages and healed_s >= latency.span().end_s:
         yield f"requests after {end_in_words(case.impacts[-1])}: the load ended first"
     elif len(written := case.events.ledger_acknowledgements) and written.max() / 1e9 < healed_s:
         yield f"ledger writes after {end_in_words(case.impacts[-1])}: none was acknowledged"
-
-
-def _too_rare(case: Case) -> list[str]:
-    """Return the names that showed neither a recovery nor the lack of one."""
-    return sorted({name for part in case.outages.parts if part.impacts for name in _too_rare_in(part)})
-
-
-def _too_rare_in(part: Outages) -> set[str]:
-    requests, last = part.requests, part.impacts[-1]
-    rare = {incident.name for incident in part.incidents if incident.symptom == TOO_RARE}
-    rare |= {name for name, outage in last.outages.items() if outage.state is State.UNTRIED}
-    for name in requests.working(part.impacts[0].first):
-        is_flowing = bool(requests.latency.evidence.streams.flowing_seconds(name))
-        if requests.latency.outcomes(name, last.first)[OK] < IN_A_ROW and not is_flowing:
-            rare.add(name)
-    rare = {name for name in rare if not requests.counts_only_failures(name)}
-    return rare - {name for name, outage in last.outages.items() if outage.state in (State.FAILS, State.OPEN)}
 
 
 def _shows_recovery(latency: LatencyStore, name: str, since_s: int) -> bool:
@@ -508,111 +392,3 @@ def longest_outage(impacts: Sequence[Impact], requests: Sequence[dict[str, Any]]
         return _NO_OUTAGE if impacts[-1].is_observed else "no request ended after the last fault"
     at_least_s = max(row.get("outage_at_least_s", 0) for row in requests)
     return f"longest outage {length_text(at_least_s, worst['outage_s'])} ({in_words(worst['name'])})"
-
-
-def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
-    """Check that a write succeeded within `bound_s` of the last heal; None without a heal or recorded writes."""
-    healed = {fault.healed_ns: fault for fault in case.faults if fault.took_effect and fault.healed_ns is not None}
-    call, ret, is_ok = _writes(case)
-    if not healed or not len(call):
-        return None
-    last, stalls = max(healed), case.outages.requests.latency.evidence.stalls
-    bound_ns, end = int(bound_s * NS_PER_S), end_of(healed[last])
-    # A write that had waited through the outage counts as well as a new one.
-    ended_after = (ret >= last) & (ret != NEVER)
-    after = (call >= last) | ended_after
-    # One that was called just before the bound could not be acknowledged by then, whatever the store did.
-    chance_ns = min(FAIR_CHANCE_NS, bound_ns // 2)
-    tried = int(np.count_nonzero(after & (call <= last + bound_ns - chance_ns)))
-    done = ret[after & is_ok]
-    evidence: dict[str, Any] = {
-        "last_heal_s": round(case.seconds(last), 3),
-        "writes_tried_after": int(np.count_nonzero(after)),
-        "writes_tried_within_bound": tried,
-        "writes_acknowledged_after": len(done),
-        "bound_s": bound_s,
-    }
-    is_after_load = last >= (case.info.load.end_ns or math.inf)  # users that are stopping prove no recovery
-    took_s = math.inf
-    if len(done) and not is_after_load:
-        took_s = (int(done.min()) - last) / NS_PER_S
-        evidence["first_write_after_s"] = round(took_s, 3)
-    watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
-    if took_s <= bound_s:
-        finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after {end}")
-    elif is_after_load or watched_s * NS_PER_S < chance_ns:
-        finding = Finding.of(NAME, NOT_APPLICABLE, f"the load did not go on after {end}")
-    elif took_s - stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
-        text = f"no write succeeded in the {bound_s:g} s after {end}, but the load generator stalled then"
-        finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, text, REPEAT_WITHOUT_STALLS, subject=_WRITES)
-    elif tried:
-        finding = _failed_writes(case, tried, took_s, watched_s, bound_s, end=end)
-    else:
-        when = f"after {end}" if not after.any() else f"in the {bound_s:g} s after {end}"
-        step = how_to_decide(case) if watched_s < bound_s else "add users, or let them write more often"
-        finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"no write was tried {when}", step, subject=_WRITES)
-    return WriteRecovery(finding, evidence, int(np.count_nonzero(after)), round(took_s, 3))
-
-
-def _failed_writes(case: Case, tried: int, took_s: float, watched_s: float, bound_s: float, *, end: str) -> Finding:
-    """Judge writes of which none succeeded within the bound. `took_s` is infinite if none did later."""
-    if watched_s < bound_s:
-        text = f"no write succeeded after {end}, but the load ended {max(watched_s, 0):.1f} s later"
-        return replace(_unproven(case, text), subject=_WRITES)
-    text = f"no write succeeded in the {bound_s:g} s after {end}, though {tried} were tried"
-    uses_script_client = case.workloads == [LEDGER]
-    if uses_script_client and (cause := case.impacts[-1].script_cause(case.outages.requests.latency, "")):
-        return Finding.of(UNPROVEN_RECOVERY, UNKNOWN, f"{text}, but {cause.omission.value.text}", subject=_WRITES)
-    if took_s < math.inf:
-        late = late_recovery(took_s, bound_s, end).with_prefix("writes ")
-        return Finding.from_message(LATE_RECOVERY, INVALID, late, subject=_WRITES)
-    return Finding.of(NO_RECOVERY, INVALID, f"{text}: the store did not recover", subject=_WRITES)
-
-
-def _writes(case: Case) -> tuple[Ints, Ints, Bools]:
-    """Return the call, the return and the success of the users' writes in all workloads."""
-    history, activity, latency = case.outline, case.events.activity, case.outages.requests.latency
-    writes, others = history.is_write, activity.changes
-    if latency.operations():
-        others = others & (activity.call <= (latency.end_ns or np.inf))  # draining a queue is no user's write
-        others = others & ~case.events.in_ledger  # a ledger's write spans retries, so its requests are checked instead
-    return (
-        np.concatenate([history.call[writes], activity.call[others]]),
-        np.concatenate([history.ret[writes], activity.ret[others]]),
-        np.concatenate([history.status[writes] == STATUS_OK, activity.is_ok[others]]),
-    )
-
-
-def open_ledgers(case: Case, impacts: Sequence[Impact]) -> Iterator[tuple[str, bool]]:
-    """Yield each ledger whose writes succeeded once, and failed, hung or ceased after a fault.
-
-    The flag says whether they failed until the last heal or the end of the load.
-    """
-    for name, ledger in case.ledgers().items():
-        sent, acknowledged, failed = ledger.writes.times()
-        if _is_unrecovered(case, impacts, sent, acknowledged, failed):
-            healed_s = impacts[-1].healed_s
-            yield name, healed_s >= case.outages.requests.end_s or bool(np.any(failed >= healed_s * NS_PER_S))
-
-
-def _is_unrecovered(case: Case, impacts: Sequence[Impact], sent: Ints, acknowledged: Ints, failed: Ints) -> bool:
-    """Judge one ledger. `sent` and `acknowledged` time its acknowledged writes, and `failed` the end of the others."""
-    first_ns, last_fault = impacts[0].fault.requested_ns, impacts[-1].fault
-    effect_ns = last_fault.effect_ns or last_fault.requested_ns
-    healed_ns = max(impacts[-1].healed_s * NS_PER_S, effect_ns)
-    if healed_ns >= (load_end_ns := case.info.load.end_ns or math.inf):  # the heal released the later ones
-        is_late = acknowledged > load_end_ns
-        failed = np.concatenate([failed, acknowledged[is_late & (sent < load_end_ns)]])
-        sent, acknowledged = sent[~is_late], acknowledged[~is_late]
-    if not len(sent) or (last_ns := int(acknowledged.max())) >= healed_ns:
-        return False
-    load = case.info.load
-    end_ns = load.end_ns if load.end_ns is not None else int(case.events.activity.call.max())
-    is_long_ago = end_ns - last_ns > RELAPSE_S * NS_PER_S
-    if np.any(failed > max(last_ns, first_ns)):
-        return bool(is_long_ago or sent.max() < effect_ns or end_ns - healed_ns >= FAIR_CHANCE_NS)
-    # No write is recorded if the script fails before its block, for example when it connects.
-    is_routine = load.all_users is not None and len(sent) > ON_START_REQUESTS * load.all_users
-    expected = len(sent) * (end_ns - last_ns) / max(last_ns - int(sent.min()), NS_PER_S)
-    worked_until_fault = last_ns >= first_ns - NS_PER_S
-    return is_routine and is_long_ago and worked_until_fault and expected >= MISSING_REQUESTS

@@ -4,6 +4,7 @@ import pytest
 
 from swarmproof.judge import INVALID, UNKNOWN, VALID, kinds
 from swarmproof.judge.checks.availability import liveness
+from swarmproof.judge.checks.availability.write_recovery import doubts_of_writes, recovery_of_writes
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.run_events import gathered
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
@@ -62,7 +63,7 @@ def test_writes_that_never_recover_can_be_tolerated(workload, subject, verdict, 
     check = checked(case)
     assert check.verdict == (VALID if is_tolerated else verdict)
     assert ("write" in check.brief) != is_tolerated
-    assert [most_s for most_s, _ in liveness.doubts_of_writes(case)] == ([] if is_tolerated else [NEVER])
+    assert [most_s for most_s, _ in doubts_of_writes(case)] == ([] if is_tolerated else [NEVER])
 
 
 @pytest.mark.parametrize(("writes", "is_leading"), [(RECOVERS, False), (BROKEN, True)])
@@ -72,7 +73,7 @@ def test_writes_lead_before_requests_only_if_they_never_recover(writes, is_leadi
 
 
 def test_writes_that_recover_leave_no_doubt():
-    assert list(liveness.doubts_of_writes(with_writes(recorded(), RECOVERS))) == []
+    assert list(doubts_of_writes(with_writes(recorded(), RECOVERS))) == []
 
 
 @pytest.mark.parametrize(
@@ -89,14 +90,14 @@ def test_writes_that_recover_leave_no_doubt():
     ],
 )
 def test_only_writes_that_had_a_chance_count(run, writes, effect, fact):
-    finding = liveness.recovery_of_writes(with_writes(recorded(**run), *writes), 10).finding
+    finding = recovery_of_writes(with_writes(recorded(**run), *writes), 10).finding
     assert finding.effect == effect
     assert fact in f"{finding.sentence}; {finding.next_step}"
 
 
 def test_writes_have_no_deadline_without_a_heal():
     case = recorded(faults=[fault(5, 6, took_effect=False), fault(10, None)])
-    assert liveness.recovery_of_writes(with_writes(case, BROKEN), 10) is None
+    assert recovery_of_writes(with_writes(case, BROKEN), 10) is None
 
 
 @pytest.mark.parametrize(

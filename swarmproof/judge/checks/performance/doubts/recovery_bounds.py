@@ -2,10 +2,10 @@
 
 from swarmproof.core.message import Message
 from swarmproof.judge.checks.availability.backlogs import unmeasured_delay
-from swarmproof.judge.checks.availability.liveness import doubts_of_writes
 from swarmproof.judge.checks.availability.recovery_time import doubts_of, stall_in_recovery
 from swarmproof.judge.checks.availability.slowdowns import slowdown_findings
 from swarmproof.judge.checks.availability.unserved_users import never_served
+from swarmproof.judge.checks.availability.write_recovery import doubts_of_writes
 from swarmproof.judge.checks.load.account import classes_of
 from swarmproof.judge.checks.load.nodes import Nodes
 from swarmproof.judge.checks.performance.doubts.readings import OfRecovery, Outcome
