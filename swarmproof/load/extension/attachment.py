@@ -173,7 +173,7 @@ keep_monitor_running()
 wrap_connects()
 escape_surrogates_in_messages()
 update_clock_at_init()
-decode_config_files()
+decode_config_files()  # for `run_single_user` and other programs that use Locust's parser; `locust` has it already
 prepend_listener(events.init, _before_init)
 events.init.add_listener(_on_init)
 redact_locust_output()

@@ -1,5 +1,7 @@
 """Locust's configuration files are read however they were saved, or refused by name."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -66,3 +68,12 @@ def test_plain_locust_reads_the_file_or_names_it(tmp_path: Path, encoding: str, 
     (tmp_path / "idle.py").write_text(SCRIPT.format(name="user_number"))
     console = real_run(tmp_path, "idle.py", "-t", "1s", command="locust", rate=None).console
     assert (shown in console, "UnicodeDecodeError" in console) == (True, False)
+
+
+@pytest.mark.extended
+def test_a_script_that_calls_the_parser_itself_reads_the_file(tmp_path: Path) -> None:
+    (tmp_path / "locust.conf").write_text(TEXTS["locust.conf"], "utf-16")
+    parsing = "from locust.argument_parser import get_parser\nprint(get_parser().parse_args([]).num_users)\n"
+    (tmp_path / "idle.py").write_text(SCRIPT.format(name="Load") + parsing)
+    done = subprocess.run([sys.executable, "idle.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout == "7\n"
