@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.documents.commands import all_blocks, files_of, steps_of
-from tests.support.components import require, yaml_data
+from tests.support.components import require
 from tests.support.processes import ROOT
 
 PAGE = "docs/guides/ci.md"
@@ -91,8 +92,10 @@ class Runner:
 
 def test_every_command_of_the_workflows_is_where_a_runner_looks_for_it() -> None:
     github, gitlab = [block for block in all_blocks() if block.document == PAGE and block.info[:4] == "yaml"]
-    assert [step["run"] for step in _of_github(yaml_data(github.text))] == [shown.command for shown in steps_of(github)]
-    assert _of_gitlab(yaml_data(gitlab.text)) == [shown.command for shown in steps_of(gitlab)]
+    assert [step["run"] for step in _of_github(yaml.safe_load(github.text))] == [
+        shown.command for shown in steps_of(github)
+    ]
+    assert _of_gitlab(yaml.safe_load(gitlab.text)) == [shown.command for shown in steps_of(gitlab)]
 
 
 @pytest.mark.extended
@@ -102,7 +105,7 @@ def test_the_github_workflow_passes_a_faster_version(tmp_path: Path) -> None:
     context = {"vars.SWARMPROOF_GIT_URL": ROOT.as_uri(), "github.event.pull_request.base.sha": runner.base_sha}
     workflow = re.sub(r"\$\{\{ (\S+) }}", lambda match: context[match[1]], files_of(PAGE)["load.yml"])
     summary = tmp_path / "summary"
-    for step in _of_github(yaml_data(workflow)):
+    for step in _of_github(yaml.safe_load(workflow)):
         summary.write_text("")  # each step gets an empty file
         variables = {"GITHUB_STEP_SUMMARY": str(summary), **step.get("env", {})}
         runner.run(step["run"], variables, code=None if step.get("continue-on-error") else 0)
@@ -113,7 +116,7 @@ def test_the_github_workflow_passes_a_faster_version(tmp_path: Path) -> None:
 @pytest.mark.timeout(600)
 def test_the_gitlab_workflow_fails_a_slower_version(tmp_path: Path) -> None:
     runner = Runner(tmp_path, before_s=0.1, after_s=0.4)
-    workflow = yaml_data(files_of(PAGE)["gitlab-ci.yml"])
+    workflow = yaml.safe_load(files_of(PAGE)["gitlab-ci.yml"])
     variables = {"SWARMPROOF_GIT_URL": ROOT.as_uri(), "CI_MERGE_REQUEST_DIFF_BASE_SHA": runner.base_sha}
     variables |= workflow["load"]["variables"]
     *steps, comparison = _of_gitlab(workflow)

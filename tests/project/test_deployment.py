@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.load.measuring.generator_health import Health
@@ -20,7 +21,7 @@ from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
 from tests.servers.clients import http_request
-from tests.support.components import require, yaml_data
+from tests.support.components import require
 from tests.support.processes import ROOT, ServerProcess
 
 COMPOSE = ROOT / "docker-compose.yml"
@@ -82,7 +83,7 @@ def _composed(*options: str) -> dict[str, Any]:
         [require("docker-compose"), "-f", str(COMPOSE), *options, "config"], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    return yaml_data(done.stdout)
+    return yaml.safe_load(done.stdout)
 
 
 @pytest.mark.further
@@ -113,7 +114,7 @@ def test_what_is_mounted_is_there() -> None:
 def test_what_prometheus_scrapes_is_served() -> None:
     """Each target is a service of the compose file, at the port that its own command names."""
     services = _composed("--profile", "etcd")["services"]
-    config = yaml_data((DEPLOY / "prometheus" / "prometheus.yml").read_text())
+    config = yaml.safe_load((DEPLOY / "prometheus" / "prometheus.yml").read_text())
     targets = [
         target for job in config["scrape_configs"] for group in job["static_configs"] for target in group["targets"]
     ]
@@ -182,7 +183,7 @@ def _expressions() -> list[str]:
         dashboard = json.loads(path.read_text())
         found += [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
         found += [annotation["expr"] for annotation in dashboard["annotations"]["list"]]
-    for group in yaml_data((DEPLOY / "prometheus" / "rules.yml").read_text())["groups"]:
+    for group in yaml.safe_load((DEPLOY / "prometheus" / "rules.yml").read_text())["groups"]:
         found += [rule["expr"] for rule in group["rules"]]
     return found
 
@@ -204,7 +205,7 @@ def test_names_of_metrics_are_found_in_expressions() -> None:
 
 def test_every_metric_of_dashboards_and_rules_is_really_exported(tmp_path: Path) -> None:
     recorded = set()
-    for group in yaml_data((DEPLOY / "prometheus" / "rules.yml").read_text())["groups"]:
+    for group in yaml.safe_load((DEPLOY / "prometheus" / "rules.yml").read_text())["groups"]:
         recorded |= {rule["record"] for rule in group["rules"] if "record" in rule}
     used = {name for expression in _expressions() for name in _metrics_in(expression)}
     assert len(used) > 15
@@ -214,7 +215,7 @@ def test_every_metric_of_dashboards_and_rules_is_really_exported(tmp_path: Path)
 
 def test_the_dashboards_show_the_datasource_that_is_provisioned() -> None:
     folder = DEPLOY / "grafana"
-    (source,) = yaml_data((folder / "provisioning" / "datasources" / "prometheus.yml").read_text())["datasources"]
+    (source,) = yaml.safe_load((folder / "provisioning" / "datasources" / "prometheus.yml").read_text())["datasources"]
     dashboards = [json.loads(path.read_text()) for path in sorted((folder / "dashboards").glob("*.json"))]
     assert len({dashboard["uid"] for dashboard in dashboards}) == len(dashboards) == 2
     for dashboard in dashboards:

@@ -10,10 +10,11 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+import yaml
 
 from scripts import release_check
 from tests.support import resume
-from tests.support.components import require, yaml_data
+from tests.support.components import require
 from tests.support.processes import ROOT, Process, wait_until
 
 NAMES = ("run", "soak")
@@ -145,7 +146,7 @@ def test_uncommitted_changes_are_refused(root: Path) -> None:
 
 
 def test_the_workflow_runs_every_job() -> None:
-    workflow = yaml_data((ROOT / ".github/workflows/ci.yml").read_text())
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
     scheduled = [name for job in workflow["jobs"].values() for name in job["strategy"]["matrix"].get("job", ())]
     assert sorted(scheduled) == sorted(release_check.JOBS)
 

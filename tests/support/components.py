@@ -3,11 +3,10 @@
 import importlib.util
 import json
 import os
-import platform
 import shutil
 import subprocess
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import pytest
 
@@ -68,12 +67,6 @@ def require_pysyncobj() -> None:
     """Does not import it: that replaces `socket.inet_ntop` with a function that works only on Windows."""
     if importlib.util.find_spec("pysyncobj") is None:
         missing("pysyncobj is not installed (extra `controls`)")
-
-
-def require_hdrhistogram() -> None:
-    """The extra `dev` leaves it out on ARM Linux, so there even CI skips the test."""
-    if platform.machine() == "aarch64":
-        pytest.importorskip("hdrh", reason="hdrhistogram has no wheel for ARM Linux")
 
 
 def require_postgres() -> None:
@@ -144,15 +137,6 @@ def require_rabbitmq() -> None:
         find_rabbitmq()
     except TargetNotStarted as error:
         missing(str(error))
-
-
-def yaml_data(text: str) -> Any:
-    """YAML as plain data. The interpreter of docker-compose has the library; we need it in tests only."""
-    require("docker-compose")
-    convert = "import json, sys, yaml; json.dump(yaml.safe_load(sys.stdin), sys.stdout, default=str)"
-    done = subprocess.run(["/usr/bin/python3", "-c", convert], input=text, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
 
 
 def require_npm_peers() -> str:

@@ -1,4 +1,4 @@
-"""Reads latency.hlog without the library hdrhistogram, which has no wheel for some platforms."""
+"""Reads latency.hlog without the library hdrhistogram, which test_hlog_readers.py compares it with."""
 
 import base64
 import zlib

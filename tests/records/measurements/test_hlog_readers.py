@@ -7,17 +7,14 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from hdrh.histogram import HdrHistogram
+from hdrh.log import HistogramLogReader
 
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, lowest_equivalent_us
 from swarmproof.records.measurements.hlog import tag_of, write_hlog
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyRecorder, LatencyStore
 from tests.records.measurements.hlog_reading import decode, new_hdr_histogram, read_hlog
-from tests.support.components import missing, require_hdrhistogram
-
-require_hdrhistogram()
-
-from hdrh.histogram import HdrHistogram  # noqa: E402
-from hdrh.log import HistogramLogReader  # noqa: E402
+from tests.support.components import missing
 
 S = 1_000_000_000
 US = 1_000

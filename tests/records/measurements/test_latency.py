@@ -34,7 +34,6 @@ from swarmproof.records.measurements.latency import (
 )
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from tests.records.measurements.hlog_reading import new_hdr_histogram, read_hlog
-from tests.support.components import require_hdrhistogram
 
 MS = 1_000_000
 S = 1_000_000_000
@@ -64,7 +63,6 @@ def test_one_value_after_another_makes_the_same_histogram_as_all_at_once(recorde
 @pytest.mark.extended
 @given(values)
 def test_where_ranks_need_no_rounding_percentiles_equal_those_of_the_library(recorded: list[int]) -> None:
-    require_hdrhistogram()
     recorded = recorded * 100  # every whole percent is a whole rank
     library = new_hdr_histogram()
     for value in recorded:

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+import yaml
 
 from swarmproof.running.api.execution import run_in_process
 from swarmproof.running.launcher.pods.manifest import PERMISSIONS, job_manifest
@@ -14,14 +15,13 @@ from swarmproof.running.plan.toml import dump_toml
 from swarmproof.running.search.variants import BasePlan
 from swarmproof.targets.kubernetes_api import registration
 from swarmproof.targets.runtime.errors import TargetError
-from tests.support.components import yaml_data
 
 LOAD = '[load]\nlocustfile = "envelope"\nrun_time = "1s"\n'
 ROLE = Path(__file__).parents[3] / "deploy/kubernetes/fleet-role.yaml"
 
 
 def test_the_role_has_exactly_the_permissions_that_the_preflight_asks_for():
-    rules = yaml_data(ROLE.read_text())["rules"]
+    rules = yaml.safe_load(ROLE.read_text())["rules"]
     granted = {f"{verb} {resource}" for rule in rules for verb in rule["verbs"] for resource in rule["resources"]}
     assert granted == set(map(str, (*PERMISSIONS, *registration.PERMISSIONS)))
 
