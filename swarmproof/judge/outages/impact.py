@@ -128,11 +128,20 @@ class Outages:
     def steps(self) -> list[Step]:
         """The lasting steps in the response times that no fault answers for: the first of each name, in order."""
         found: dict[str, Step] = {}
-        for at_s, suggested in suggested_moments(self.requests).items():
-            (window,) = windows_of(_as_faults([(at_s * NS_PER_S, at_s * NS_PER_S)]), self.requests)
-            for step in steps_in(window, suggested, self.impacts, self.requests):
-                found.setdefault(step.slow.name, step)
+        for step in self._steps(is_lasting=True):
+            found.setdefault(step.slow.name, step)
         return list(found.values())
+
+    @cached_property
+    def ended_steps(self) -> list[Step]:
+        """All such steps after which the times became normal again. Only a `recovery` limit judges them."""
+        return list(self._steps(is_lasting=False))
+
+    def _steps(self, *, is_lasting: bool) -> Iterator[Step]:
+        for at_s, suggested in suggested_moments(self.requests, is_lasting=is_lasting).items():
+            (window,) = windows_of(_as_faults([(at_s * NS_PER_S, at_s * NS_PER_S)]), self.requests)
+            steps = steps_in(window, suggested, self.impacts, self.requests)
+            yield from (step for step in steps if (step.slow.after_s is None) == is_lasting)
 
 
 class _JoinedOutages(Outages):
@@ -166,6 +175,10 @@ class _JoinedOutages(Outages):
     @cached_property
     def steps(self) -> list[Step]:
         return sorted((step for part in self._parts for step in part.steps), key=attrgetter("at_s"))
+
+    @cached_property
+    def ended_steps(self) -> list[Step]:
+        return sorted((step for part in self._parts for step in part.ended_steps), key=attrgetter("at_s"))
 
 
 def _as_faults(periods_ns: Iterable[tuple[int, int]]) -> list[FaultRecord]:

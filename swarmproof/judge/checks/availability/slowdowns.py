@@ -2,6 +2,7 @@
 
 After a fault, they are findings of the liveness check. After an unplanned outage, only a `recovery` limit judges them.
 A lasting step without either has no known cause. It leaves such a limit, or the recovery from a mark, in doubt.
+One that has ended concerns only the limit.
 """
 
 import math
@@ -100,9 +101,12 @@ def why_slowdown_may_miss(case: Case, limit: Limit) -> Message | None:
         elif not (slow.after_s or slow.doubt == SlowdownDoubt.MINORITY):
             step += "; to see whether it recovers in time, run longer"
         return Message(text, f"{step}; {mark_outage(case.seconds(impact.fault.requested_ns))}")
-    steps = case.outages.steps if limit.is_upper else ()
-    too_long = (one for one in steps if one.slow.misses_deadline or not limit.holds(one.slow.at_least_s))
-    return next((_describe_step(case, one) for one in too_long), None)
+    return next((_describe_step(case, one) for one in _steps_beyond(case, limit)), None) if limit.is_upper else None
+
+
+def _steps_beyond(case: Case, limit: Limit) -> Iterator[Step]:
+    yield from (one for one in case.outages.steps if one.slow.misses_deadline or not limit.holds(one.slow.at_least_s))
+    yield from (one for one in case.outages.ended_steps if not limit.holds(one.slow.at_least_s))
 
 
 def _worst_after_outages(case: Case, limit: Limit) -> tuple[Slowdown, Impact] | None:
@@ -122,9 +126,10 @@ def _describe_aftermath(case: Case, impact: Impact, slow: Slowdown) -> str:
 
 def _describe_step(case: Case, step: Step) -> Message:
     slow, at_s = step.slow, case.seconds(to_ns(step.at_s))
+    until = "the load ended" if slow.after_s is None else f"{at_s + slow.after_s:.0f} s"
     return Message(
         f"{in_words(slow.name)} became slow at about {at_s:.0f} s under a constant load, "
-        f"and stayed so until the load ended ({_times(slow)})",
+        f"and stayed so until {until} ({_times(slow)})",
         f"see in {SERVER_LOG} what happened then; if it was a fault, mark that moment; "
         f"if such times are expected, add {tolerate_options('unrecovered', [slow.name])}",
     )

@@ -1,4 +1,4 @@
-"""Finds lasting steps: a name became slow at once, under a constant load, and was still slow when the load ended.
+"""Finds steps: a name became slow at once, under a constant load. A lasting one was still slow when the load ended.
 
 No fault or outage gives the moment of such an event, so the medians of the seconds suggest one. The rule then treats
 that moment like an unplanned outage, and decides whether the name was slow.
@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
 
+from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.judge.outages.detection import RELAPSE_S, Impact
@@ -32,11 +33,11 @@ class Step(NamedTuple):
     slow: Slowdown
 
 
-def suggested_moments(requests: Requests) -> dict[int, list[str]]:
-    """Return by second the subjects and pools whose times may have a step there."""
-    found = defaultdict(list)
+def suggested_moments(requests: Requests, *, is_lasting: bool) -> dict[int, list[str]]:
+    """Return by second the subjects and pools whose times may have a lasting step there, or else one that ended."""
+    found, rises_in = defaultdict(list), _sharpest_rise if is_lasting else _passing_rises
     for subject, names in interruptible([*requests.subjects.items(), *requests.pools().items()]):
-        if (at_s := _sharpest_rise(requests, names)) is not None:
+        for at_s in rises_in(requests, names):
             found[at_s].append(subject)
     return dict(sorted(found.items()))
 
@@ -50,9 +51,8 @@ def steps_in(window: Impact, suggested: Sequence[str], faults: Sequence[Impact],
     aftermaths_in([window], [], requests, None if has_pool else suggested)
     judged = {name for fault in faults for name in fault.still_slow if not fault.slowdowns[name].is_in_time}
     for name, slow in window.slowdowns.items():
-        is_lasting = slow.after_s is None and slow.at_least_s >= RELAPSE_S
-        is_sudden = slow.began_after_s < RELAPSE_S
-        if is_lasting and is_sudden and slow.doubt in _OF_A_STEP and name not in judged:
+        is_long, is_sudden = slow.at_least_s >= RELAPSE_S, slow.began_after_s < RELAPSE_S
+        if is_long and is_sudden and slow.doubt in _OF_A_STEP and name not in judged:
             yield Step(at_s, slow)
 
 
@@ -72,26 +72,55 @@ def _has_load_risen(requests: Requests, at_s: int) -> bool:
     return has_new_class or baseline.has_load_fallen(at_s, earlier)
 
 
-def _sharpest_rise(requests: Requests, names: Sequence[str]) -> int | None:
-    """Return the second from which the medians are slow by those just before, as the last ones still are."""
-    latency, info = requests.latency, requests.info
+def _sharpest_rise(requests: Requests, names: Sequence[str]) -> list[int]:
+    """Return the second, if any, from which the medians are slow by those just before, as the last ones still are."""
+    if len(seconds := _measured_seconds(requests, names)) < 2 * BASELINE_S:
+        return []
+    if (final_s := _median_in(requests, names, seconds[-BASELINE_S], None)) <= slow_above_s(0, requests.info):
+        return []
+    seconds, medians_s = _medians(requests, names, seconds)
+    places = [place for place, bound_s in _rises(medians_s, requests) if final_s > bound_s]
+    return [seconds[_best_division(medians_s, places)]] if places else []
 
-    def median_in(first: int, stop: int | None) -> float:
-        return median_s(merge([latency.waited(name, first, stop) for name in names]))
 
-    seconds = sorted({at_s for name in names for at_s in latency.seconds(name) if at_s >= requests.warm_s})
-    if len(seconds) < 2 * BASELINE_S or (final_s := median_in(seconds[-BASELINE_S], None)) <= slow_above_s(0, info):
-        return None
-    # A second with only quick failures has no time, and is not a quick one.
-    timed = {at_s: time_s for at_s in interruptible(seconds) if (time_s := median_in(at_s, at_s + 1))}
-    seconds, medians_s = list(timed), list(timed.values())
-    places = [
-        place
-        for place in interruptible(range(BASELINE_S - 1, len(seconds) - BASELINE_S + 1))
-        if min(medians_s[place], statistics.median(medians_s[place : place + BASELINE_S]), final_s)
-        > slow_above_s(statistics.median(medians_s[max(place - BASELINE_S, 0) : place]), info)
-    ]
-    return seconds[_best_division(medians_s, places)] if places else None
+def _passing_rises(requests: Requests, names: Sequence[str]) -> list[int]:
+    """Return the seconds from which the medians are slow by those just before, until they fall again."""
+    if all(requests.latency.histogram(name).max_us <= slow_above_s(0, requests.info) * US_PER_S for name in names):
+        return []
+    seconds, medians_s = _medians(requests, names, _measured_seconds(requests, names))
+    found, normal_at = [], 0
+    for place, bound_s in _rises(medians_s, requests):
+        if place >= normal_at:
+            later = interruptible(range(place, len(seconds)))
+            normal_at = next((at for at in later if _level_s(medians_s, at) <= bound_s), len(seconds))
+            found += [seconds[place]] if normal_at < len(seconds) else []
+    return found
+
+
+def _measured_seconds(requests: Requests, names: Sequence[str]) -> list[int]:
+    return sorted({at_s for name in names for at_s in requests.latency.seconds(name) if at_s >= requests.warm_s})
+
+
+def _median_in(requests: Requests, names: Sequence[str], first: int, stop: int | None) -> float:
+    return median_s(merge([requests.latency.waited(name, first, stop) for name in names]))
+
+
+def _medians(requests: Requests, names: Sequence[str], seconds: Sequence[int]) -> tuple[list[int], list[float]]:
+    """Return the seconds with a time, and their medians. One with only quick failures has none, and is not quick."""
+    timed = {at_s: _median_in(requests, names, at_s, at_s + 1) for at_s in interruptible(seconds)}
+    return [at_s for at_s in timed if timed[at_s]], list(filter(None, timed.values()))
+
+
+def _level_s(medians_s: Sequence[float], place: int) -> float:
+    return statistics.median(medians_s[place : place + BASELINE_S])
+
+
+def _rises(medians_s: Sequence[float], requests: Requests) -> Iterator[tuple[int, float]]:
+    """Yield each place from which the medians exceed the bound that those just before give, with that bound."""
+    for place in interruptible(range(BASELINE_S - 1, len(medians_s) - BASELINE_S + 1)):
+        bound_s = slow_above_s(statistics.median(medians_s[max(place - BASELINE_S, 0) : place]), requests.info)
+        if min(medians_s[place], _level_s(medians_s, place)) > bound_s:
+            yield place, bound_s
 
 
 def _best_division(medians_s: Sequence[float], places: Sequence[int]) -> int:

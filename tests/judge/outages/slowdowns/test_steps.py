@@ -76,6 +76,32 @@ def test_a_step_before_its_deadline_counts_once_it_outlasts_the_limit(limit, hol
     assert play(STEP._replace(harms=slow(32), limits=(limit,))).result.limits == (holds,)
 
 
+ENDED = HEALTHY._replace(harms=slow(12, 24))
+PASSING_STEPS = {
+    "all names": (ENDED, None),
+    "one name": (ENDED._replace(harms=slow(12, 24, names=WRITE)), None),
+    "under a rate": (ENDED._replace(loads=(Load(30, rate="10"),)), None),
+    "after a blip": (ENDED._replace(harms=slow(6, 9) + slow(20, 32)), None),
+    "within the limit": (ENDED._replace(limits=("recovery<15s",)), True),
+    "short and repeated": (ENDED._replace(harms=slow(8, 11) + slow(18, 21) + slow(28, 31)), True),
+    "a cold start": (ENDED._replace(harms=slow(0, 12)), True),
+    "a heavy class for a while": (
+        ENDED._replace(loads=(Load(20), Load(1, names=("GET /all",), stages="0 for 12s, 1 for 12s, 0"))),
+        True,
+    ),
+    "a busy machine": (ENDED._replace(stalls=BUSY[:24], harms=slow(12, 24, delay_s=0.3)), True),
+    "accepted by a limit": (ENDED._replace(limits=("recovery<5s", "p95<2s")), True),
+    "tolerated": (ENDED._replace(tolerate=("unrecovered",)), True),
+}
+
+
+@pytest.mark.parametrize("name", PASSING_STEPS)
+def test_a_step_that_ends_counts_only_if_it_outlasted_the_limit(name):
+    scenario, holds = PASSING_STEPS[name]
+    run = play(scenario)
+    assert (run.result.limits[0], run.result.verdict, run.case.outages.steps) == (holds, "valid", [])
+
+
 def test_without_a_mark_or_a_limit_a_step_is_only_shown():
     run = play(STEP._replace(harms=slow(12, names=READ), limits=()))
     assert (run.result.verdict, run.result.kinds) == ("valid", ())
@@ -106,3 +132,7 @@ def test_a_late_mark_accepts_what_the_user_accepts():
 def test_a_fault_that_stays_explains_its_step():
     run = play(STEP._replace(faults=(Fault(12, None, "latency"),)))
     assert run.case.outages.steps == []
+
+
+def test_a_fault_that_ends_explains_its_step():
+    assert play(ENDED._replace(faults=(Fault(12, 24, "latency"),))).case.outages.ended_steps == []
