@@ -31,8 +31,10 @@ def shedding(success_s, failure_s, successes):
 @pytest.mark.parametrize(
     ("success_s", "failure_s", "successes", "expected"),
     [
-        (0.9, 0.002, 3, None),
-        (0.9, 0.15, 3, None),
+        (0.9, 0.002, 3, False),
+        (0.9, 0.15, 3, False),
+        (0.32, 0.002, 3, False),
+        (0.28, 0.002, 3, True),
         (0.1, 0.002, 3, True),
         (0.1, 0.002, 99, True),
         (0.9, 0.002, 99, False),
@@ -40,6 +42,28 @@ def shedding(success_s, failure_s, successes):
 )
 def test_the_successes_must_keep_a_time_limit_too(limit, success_s, failure_s, successes, expected):
     assert holds(shedding(success_s, failure_s, successes), f"{limit} < 300ms") is expected
+
+
+def test_a_miss_by_the_successes_has_their_figure():
+    world = shedding(0.9, 0.002, 3)
+    world.facts["thresholds"] = split_limits("p95 < 300ms")
+    (result,) = thresholds.assess(world.case()).evidence["results"]
+    assert (result["holds"], result["measured"]) == (False, pytest.approx(0.9, rel=0.01))
+
+
+@pytest.mark.parametrize(("success_s", "failure_s"), [(0.2, 0.002), (0.002, 0.2)])
+def test_quick_successes_cannot_be_told_from_failures_and_prove_no_miss(success_s, failure_s):
+    assert holds(shedding(success_s, failure_s, 3 if success_s > failure_s else 97), "p95 < 100ms") is not False
+
+
+def test_a_stall_of_the_generator_may_explain_a_slow_success():
+    world = Sketch(0, 10)
+    world.stalls = [(4, 5)]
+    for number in range(900):
+        if not 400 <= number < 500:
+            world.recorder.record("GET /", *map(world.ns, (number / 100, number / 100, number / 100 + 0.002)), FAILED)
+    world.recorder.record("GET /", world.ns(3.99), world.ns(3.99), world.ns(5.01), OK)
+    assert holds(world, "p95 < 300ms") is None
 
 
 def test_slow_failures_do_not_count_as_quick_ones():

@@ -6,8 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from swarmproof.core.lookups import lookup
-from swarmproof.core.message import Message
+from swarmproof.core.message import LOOK_UP_SLOW, SEE_EXAMPLES, Message
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfSamples, Outcome, decide
+from swarmproof.judge.checks.performance.doubts.flattered_times import successes_of
 from swarmproof.judge.checks.performance.evidence import outnumbered_waits, why_weak
 from swarmproof.judge.checks.performance.measuring import Samples, why_inapplicable
 from swarmproof.judge.checks.performance.remarks import described, described_absence, described_miss
@@ -15,6 +16,7 @@ from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import selectors
 from swarmproof.judge.limit_language.limits import AFTER, DURING, Limit, Result, stored_limits
 from swarmproof.judge.limit_language.phases import all_seconds, period_of, seconds_with_requests, stretches_for
+from swarmproof.judge.wording import plural
 from swarmproof.records.loads.planned_work import PlannedWork
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.latency import LatencyStore
@@ -40,6 +42,8 @@ def result_of_samples(case: Case, limit: Limit) -> Result:
     # A user that was still blocked can show a miss, where waits and missing values would only leave a doubt.
     is_open = decision.doubt is not None and decision.doubt.cause in Cause.WAITS | Cause.UNRECORDED
     if (is_open or decision.outcome is Outcome.MET) and (miss := _miss_by_blocked_users(case, samples, measured)):
+        return miss
+    if is_open and (miss := _miss_by_successes(reading)):
         return miss
     if decision.why:
         return Result.unknown(limit, decision.why, decision.measured)
@@ -76,6 +80,17 @@ def _in_working_time(case: Case, samples: Samples) -> Samples:
 def _planned_work(case: Case, user_class: str) -> PlannedWork:
     whole = case.latency or LatencyStore()
     return PlannedWork(case.info.load, (whole.of_class(user_class) if user_class else None) or whole)
+
+
+def _miss_by_successes(reading: OfSamples) -> Result | None:
+    """A time limit holds for the successes too. Their miss has the same doubts as any other."""
+    if not (successes := successes_of(reading.samples)) or (least_s := reading.figure(successes)) is None:
+        return None
+    if decide(OfSamples.of(successes, least_s, reading.run, reading.figure), Caller.FINAL).outcome != Outcome.MISSED:
+        return None
+    others = plural(sum(successes.outcomes[1:]), "request")
+    text = reading.limit.show(least_s, remark=f" or more without the {others} that did not succeed")
+    return Result(least_s, False, Message(text, f"{SEE_EXAMPLES}, and {LOOK_UP_SLOW}", details=text))
 
 
 def _miss_by_blocked_users(case: Case, samples: Samples, measured: float | None) -> Result | None:

@@ -11,8 +11,10 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
+import numpy as np
+
 from swarmproof.core.message import LOOK_UP_SLOW, SEE_EXAMPLES, Message
-from swarmproof.core.units import NS_PER_S, US_PER_S
+from swarmproof.core.units import NS_PER_S, NS_PER_US, US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.doubts.readings import OfSamples
 from swarmproof.judge.checks.performance.evidence import counts_waits
@@ -21,10 +23,10 @@ from swarmproof.judge.checks.performance.stalled_limits import times_in
 from swarmproof.judge.limit_language.limits import DURING, Limit
 from swarmproof.judge.limit_language.selector_syntax import EACH
 from swarmproof.judge.wording import plural
-from swarmproof.records.measurements.bursts import Ending
+from swarmproof.records.measurements.bursts import WAIT_NS, Ending
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
-from swarmproof.records.measurements.histogram import Histogram
-from swarmproof.records.measurements.latency import FAILED, RESPONSE, UNKNOWN, LatencyStore
+from swarmproof.records.measurements.histogram import Histogram, bucket_indices, lowest_equivalent_us, merge
+from swarmproof.records.measurements.latency import FAILED, OK, RESPONSE, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.metrics import GROUP
 from swarmproof.records.measurements.roles import Role
 
@@ -32,6 +34,8 @@ from swarmproof.records.measurements.roles import Role
 _FAR_ABOVE_USUAL: Final = 5
 #: A wait that begins so soon after a fault was healed, as for a server that is still starting, belongs to that fault.
 _AFTER_FAULT_S: Final = 3
+#: Where the bucket begins that has the least time of a slow burst.
+_SLOW_FROM_US: Final = int(lowest_equivalent_us(bucket_indices(np.array([WAIT_NS // NS_PER_US])))[0])
 
 
 @dataclass(frozen=True)
@@ -46,10 +50,46 @@ class _WithoutQuickFailures(Samples):
         return times.highest(times.total - self.total_of(self.quick))
 
 
+@dataclass(frozen=True)
+class _Successes(Samples):
+    """The least times that the successes can have had. Bursts count the slow ones, and the others count as 0."""
+
+    @cached_property
+    def times(self) -> Histogram:
+        store = self.store
+        names = [self.request] if self.request else set(store.request_rows()) - store.evidence.intervals
+        seconds = (
+            (name, *row) for name in names for part in self.stretches for row in store.counts_by_second(name, *part)
+        )
+        return merge([_least_times(store, name, at_s, counts[OK]) for name, at_s, _, counts in interruptible(seconds)])
+
+
+def _least_times(store: LatencyStore, name: str, at_s: int, successes: int) -> Histogram:
+    bursts = list(store.bursts(name, at_s, at_s + 1))
+    waited = (one for one in bursts if one.first_sent_s < one.first_ended_s)  # a quick one has only its end
+    slow = sum(one.requests for one in waited if one.ending == Ending.SUCCEEDED)
+    withdrawn = sum(one.requests for one in bursts if one.ending == Ending.WITHDRAWN)
+    times = store.timed(name, at_s, at_s + 1).above(_SLOW_FROM_US - 1)
+    counts = np.diff(np.minimum(np.cumsum(times.counts), max(int(slow - withdrawn), 0)), prepend=0)
+    values_us = np.append(lowest_equivalent_us(times.indices), 0)
+    counts = np.append(counts, successes - counts.sum())
+    return Histogram.of(values_us[counts > 0], counts[counts > 0])
+
+
+def successes_of(samples: Samples) -> Samples | None:
+    """Return the successes with their least times; None if no failure can have lowered the limit's figure."""
+    return samples.viewed_as(_Successes) if _may_be_flattered(samples) else None
+
+
+def _may_be_flattered(samples: Samples) -> bool:
+    limit = samples.limit
+    return not samples.info and limit.accepts_times and not limit.statistic.is_greatest and any(samples.outcomes[1:])
+
+
 def why_quick_failures_may_hide_a_miss(reading: OfSamples) -> Message | None:
     """Return why a time limit is unknown; None if it also holds without the failures that kept it."""
     samples, limit = reading.samples, reading.limit
-    if samples.info or not limit.accepts_times or limit.statistic.is_greatest or not any(samples.outcomes[1:]):
+    if not _may_be_flattered(samples):
         return None
     quick = Counter[int]()
     for name in [samples.request] if samples.request else samples.store.request_rows():
