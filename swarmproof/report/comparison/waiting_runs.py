@@ -1,11 +1,13 @@
 """Decides whether users that were still waiting for a reply or a push can have hidden a regression."""
 
 import math
+from dataclasses import replace
 from typing import Final
 
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.doubts import Caller, OfSamples, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
+from swarmproof.judge.checks.performance.doubts.hung_requests import indeterminate_in
 from swarmproof.judge.checks.performance.evidence import unanswered_of
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.open_waits import open_wait_s
@@ -36,6 +38,9 @@ def open_waits_text(change: Change, base_s: float, base: Contents, run: Contents
 
 def _why_unknown(limit: Limit, base: Contents, run: Contents) -> str:
     before, after = _samples_of(base, limit), _samples_of(run, limit)
+    if before and after and limit.statistic.counts_failures:  # it may have as many indeterminate requests as the base
+        usual = before.total_of(indeterminate_in(before)) / max(sum(before.outcomes), 1)
+        after = replace(after, limit=replace(after.limit, value=limit.value + usual))
     if not (after and (why := decide(OfSamples(Standing.MET, None, after.limit, run, after), Caller.COMPARE).why)):
         return ""
     is_as_in_base = limit.bounds_waits and before and _waited_s(after, run) <= _ALIKE * _waited_s(before, base)

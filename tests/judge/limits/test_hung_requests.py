@@ -6,7 +6,10 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import History
 from swarmproof.judge.limit_language.limits import parse
+from swarmproof.records.measurements.latency import UNKNOWN
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.comparison.change import read_change
+from swarmproof.report.comparison.waiting_runs import open_waits_text
 from swarmproof.report.contents import Contents
 from swarmproof.running.search.capacity.doubts import StepLimits
 from swarmproof.running.search.capacity.goal import Goal
@@ -68,6 +71,40 @@ def test_the_user_can_declare_that_requests_may_wait(tolerated, holds):
     facts = facts_with("fail_ratio <= 0%") | {"tolerate": [tolerated]}
     case = Case(History([]), latency=with_waits("GET /cart", [3]), facts=facts)
     assert [row["holds"] for row in thresholds.assess(case).evidence["results"]] == [holds]
+
+
+def with_timeouts(count):
+    load = Load()
+    for at_s in range(count):
+        load.recorder.record("GET /cart", ns(at_s), ns(at_s), ns(at_s + 2), UNKNOWN)
+    return load
+
+
+@pytest.mark.parametrize(
+    ("limits", "timeouts", "waiting_since_s", "holds"),
+    [
+        ("fail_ratio < 1%", 5, [], None),
+        ("fail_ratio < 1%", 3, [], True),
+        ("fail_ratio < 1%", 3, [3, 5], None),
+        ("fail_ratio < 1%", 3, [19.2] * 9, True),
+        ("fail_ratio{*} < 1%", 3, [], None),
+        ("fail_ratio{GET /items} < 1%", 9, [], True),
+        ("fail_ratio over 2s < 3%", 9, [], None),
+        ("fail_ratio < 1%; unknown_ratio < 5%", 9, [], True),
+        ("fail_ratio{/cart} < 1%; unknown_ratio{/cart} < 5%", 9, [], True),
+        ("fail_ratio < 1%; unknown_ratio{/items} < 5%", 9, [], None),
+    ],
+)
+def test_indeterminate_requests_count_too_unless_they_have_a_limit(limits, timeouts, waiting_since_s, holds):
+    store = with_waits("GET /items", waiting_since_s, with_timeouts(timeouts))
+    case = Case(History([]), latency=store, facts=facts_with(limits))
+    assert thresholds.assess(case).evidence["results"][0]["holds"] is holds
+
+
+@pytest.mark.parametrize(("before", "after", "is_in_doubt"), [(0, 9, True), (9, 9, False), (0, 2, False)])
+def test_a_run_may_have_as_many_indeterminate_requests_as_its_base(tmp_path, before, after, is_in_doubt):
+    base, run = (Contents(RunDirectory(tmp_path), latency=with_timeouts(count).store()) for count in (before, after))
+    assert bool(open_waits_text(read_change("fail_ratio > +1%"), 0, base, run)) is is_in_doubt
 
 
 @pytest.mark.parametrize(("bound", "hung", "fails"), [(None, 5, True), (None, 2, False), ("< 5%", 5, False)])

@@ -1,20 +1,25 @@
-"""A limit on `fail_ratio` that is met only because requests that hung until their users stopped have not failed."""
+"""A limit on `fail_ratio` that is met only because requests with an unknown outcome have not failed.
+
+They hung until their users stopped, or they are indeterminate: their clients gave up, and they may have been applied.
+"""
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.lookups import lookup
-from swarmproof.core.message import SERVER_LOG, Message
+from swarmproof.core.message import SEE_EXAMPLES, SERVER_LOG, Message
 from swarmproof.core.units import US_PER_S
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.undelivered import hung_after_us
+from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.selector_syntax import EACH
 from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
-from swarmproof.records.measurements.histogram import lowest_equivalent_us, merge
-from swarmproof.records.measurements.latency import OK, RESPONSE, LatencyStore
+from swarmproof.records.measurements.histogram import Histogram, lowest_equivalent_us, merge
+from swarmproof.records.measurements.latency import OK, RESPONSE, UNKNOWN, LatencyStore
 from swarmproof.records.measurements.latency_pages import histogram_of
 from swarmproof.records.measurements.metric_store import HUNG_FACTOR
 from swarmproof.records.measurements.request_names import covers
@@ -44,12 +49,8 @@ class _Hung(NamedTuple):
 
 def why_hung_requests_may_miss(samples: Samples, info: RunInfo) -> Message | None:
     """Return why a `fail_ratio` of requests is unknown; None if it holds even if all that hung had failed."""
-    limit, store = samples.limit, samples.store
-    if not (limit.statistic.counts_failures and limit.is_upper) or samples.info or samples.task:
-        return None
-    found = (hung for name in _names_in(samples, info) for hung in (*_unanswered(store, name), *_stalled(store, name)))
-    begun = [(second, hung) for hung in found if (second := _first_second(hung, samples)) is not None]
-    if not (begun and _could_miss(samples, begun)):
+    begun = _hung_in(samples, info) if _limits_failed_requests(samples) else []
+    if not (begun and _could_miss(samples, begun, {})):
         return None
     names = sorted({hung.name for _, hung in begun})
     count, longest_s = sum(hung.requests for _, hung in begun), max(hung.waited_s for _, hung in begun)
@@ -58,6 +59,48 @@ def why_hung_requests_may_miss(samples: Samples, info: RunInfo) -> Message | Non
         f"it leaves out {plural(count, 'request')} that hung for up to {longest_s:.1f} s ({name_some(names, 2)})",
         f"look up those requests in {SERVER_LOG}; if they may wait so long, add {option}",
     )
+
+
+def why_indeterminate_requests_may_miss(samples: Samples, info: RunInfo, others: Sequence[Limit]) -> Message | None:
+    """The same with the indeterminate requests too, unless one of the `others` limits those."""
+    if not _limits_failed_requests(samples) or any(_limits_unknown_of(other, samples) for other in others):
+        return None
+    ended = indeterminate_in(samples)
+    if not ((count := samples.total_of(ended)) and _could_miss(samples, _hung_in(samples, info), ended)):
+        return None
+    return Message(
+        f"it leaves out {plural(count, 'request')} with an unknown outcome, as after a timeout",
+        f"{SEE_EXAMPLES}; if some are acceptable, add a threshold on unknown_ratio",
+    )
+
+
+def indeterminate_in(samples: Samples) -> Counter[int]:
+    """Count, by second, the requests that ended with an unknown outcome. Unanswered ones have not ended."""
+    store, found = samples.store, Counter[int]()
+    for name in [samples.request] if samples.request else store.request_rows():
+        if store.outcomes(name)[UNKNOWN]:
+            found.update({at_s: outcomes[UNKNOWN] for at_s, _, outcomes in store.counts_by_second(name)})
+            for at_s, waits in _unanswered_by_second(store, name):
+                found[at_s] -= waits.total
+    return +found
+
+
+def _limits_failed_requests(samples: Samples) -> bool:
+    return samples.limit.statistic.counts_failures and samples.limit.is_upper and not (samples.info or samples.task)
+
+
+def _limits_unknown_of(other: Limit, samples: Samples) -> bool:
+    selection = samples.selection
+    own = (None, EACH, samples.limit.operation, samples.request, selection and str(selection.selector))
+    is_in_period = other.phase in (None, samples.limit.phase)
+    return other.is_upper and other.statistic.outcome == UNKNOWN and other.operation in own and is_in_period
+
+
+def _hung_in(samples: Samples, info: RunInfo) -> list[tuple[int, _Hung]]:
+    """Return those that waited in the limit's period, each with its first second there."""
+    store = samples.store
+    found = (hung for name in _names_in(samples, info) for hung in (*_unanswered(store, name), *_stalled(store, name)))
+    return [(second, hung) for hung in found if (second := _first_second(hung, samples)) is not None]
 
 
 def _names_in(samples: Samples, info: RunInfo) -> Iterator[str]:
@@ -74,11 +117,15 @@ def _unanswered(store: LatencyStore, name: str) -> Iterator[_Hung]:
     if name not in store.rows.unanswered:
         return
     least_us, end_s = _hung_after_us(store, name), store.span().end_s
+    for at_s, every in _unanswered_by_second(store, name):
+        waits = every.above(least_us)
+        for waited_us, count in zip(lowest_equivalent_us(waits.indices), waits.counts, strict=True):
+            yield _Hung(name, int(count), int(waited_us) / US_PER_S, store.stopped_s(at_s, end_s))
+
+
+def _unanswered_by_second(store: LatencyStore, name: str) -> Iterator[tuple[int, Histogram]]:
     for sums in (names[name] for names in store.rows.by_sender.values() if name in names):
-        for at_s, row in sums.unanswered:
-            waits = histogram_of([row], RESPONSE).above(least_us)
-            for waited_us, count in zip(lowest_equivalent_us(waits.indices), waits.counts, strict=True):
-                yield _Hung(name, int(count), int(waited_us) / US_PER_S, store.stopped_s(at_s, end_s))
+        yield from ((at_s, histogram_of([row], RESPONSE)) for at_s, row in sums.unanswered)
 
 
 def _hung_after_us(store: LatencyStore, name: str) -> float:
@@ -118,8 +165,8 @@ def _first_second(hung: _Hung, samples: Samples) -> int | None:
     return min(met, default=None)
 
 
-def _could_miss(samples: Samples, begun: Sequence[tuple[int, _Hung]]) -> bool:
-    requests, streams = Counter[int](), Counter[int]()
+def _could_miss(samples: Samples, begun: Sequence[tuple[int, _Hung]], ended: Mapping[int, int]) -> bool:
+    requests, streams = Counter(ended), Counter[int]()
     for second, hung in begun:
         (streams if hung.is_stream else requests)[second] += hung.requests
     for window in samples.windows():

@@ -10,7 +10,10 @@ from swarmproof.judge.checks.performance.doubts.flattered_times import (
     why_quick_failures_may_hide_a_miss,
 )
 from swarmproof.judge.checks.performance.doubts.folded_names import why_folded_names_may_miss
-from swarmproof.judge.checks.performance.doubts.hung_requests import why_hung_requests_may_miss
+from swarmproof.judge.checks.performance.doubts.hung_requests import (
+    why_hung_requests_may_miss,
+    why_indeterminate_requests_may_miss,
+)
 from swarmproof.judge.checks.performance.doubts.memory_gaps import why_memory_gaps_may_decide
 from swarmproof.judge.checks.performance.doubts.readings import (
     OfComparedLimit,
@@ -155,6 +158,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_WHILE_RUNNING,
     ),
     Doubt(
+        "indeterminate-requests", Cause.WAITS, _MET, OfSamples,
+        lambda on: why_indeterminate_requests_may_miss(on.samples, on.run.info, on.others),
+        "A `fail_ratio` would be missed if the [indeterminate](thresholds.md#requests-that-hang) requests had failed "
+        "too, and no threshold limits their `unknown_ratio`.",
+        omitted=_WHILE_RUNNING | {Caller.CAPACITY: "a step counts them as failures"},
+    ),
+    Doubt(
         "later-ends", Cause.WAITS, _MET, OfSamples,
         lambda on: why_later_ends_may_miss(on.samples, on.tolerated_s),
         "Requests, tasks or blocks began before the stage's end and could have missed the limit, but ended later. "
@@ -196,7 +206,8 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     ),
     Doubt(
         "quick-failures", Cause.UNRECORDED, _MET, OfSamples, why_quick_failures_may_hide_a_miss,
-        "A time limit is missed without the failed requests that kept it, as when a server sheds its load.",
+        "A time limit may be missed without the failed requests that kept it, as when a server sheds its load. If the "
+        "successes of 250 ms or more prove that, the result is a miss.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
@@ -279,8 +290,8 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "unexplained-slowdown", Cause.OUTAGES, _MET, OfRecovery,
         lambda on: why_slowdown_may_miss(on.case, on.limit),
-        "The response times have a [lasting step](recovery.md#lasting-steps), or may have stayed slow for longer than "
-        "the limit after an unplanned outage.",
+        "The response times have a [step](recovery.md#lasting-steps) that outlasted the limit, or may have stayed slow "
+        "for longer than the limit after an unplanned outage.",
         omitted=_NO_RECOVERY, voids_figure=True,
     ),
 
