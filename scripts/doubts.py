@@ -17,6 +17,8 @@ _TEMPLATE: Final = """# Doubts on a limit
 
 A [threshold](thresholds.md) is UNKNOWN if something that its figure does not show could change the answer.
 These doubts are tried from the top, and the result gives the first that applies.
+Before that, a limit is UNKNOWN if it cannot be measured at all: it does not fit its name, the name is ambiguous,
+or the load did not reach its stage.
 
 ## Thresholds
 

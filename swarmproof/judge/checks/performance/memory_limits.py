@@ -47,12 +47,11 @@ def evaluate_memory(case: Case, limit: Limit) -> Result:
     ]
     if not instances:
         return Result(None, False, Message(f"{limit.left} was not measured: no plan has started such a service"))
-    if why := _read_samples(case, instances):
-        return Result.unknown(limit, Message(why))
+    damage = _read_samples(case, instances)
     peak_bytes = limit.worst([instance.peak_bytes for instance in instances])
     holds = limit.holds(peak_bytes)
     gaps_s = {one.name: one.gap_s if one.peak_bytes else None for one in instances if one.gap_s or not one.peak_bytes}
-    reading = OfMemory(Outcome.of_figure(limit, peak_bytes), peak_bytes, limit, gaps_s)
+    reading = OfMemory(Outcome.of_figure(limit, peak_bytes), peak_bytes, limit, gaps_s, damage)
     if doubt := decide(reading, Caller.FINAL).why:
         return Result.unknown(limit, doubt)
     worst = next(instance.name for instance in instances if instance.peak_bytes == peak_bytes)

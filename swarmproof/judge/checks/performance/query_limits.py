@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.doubts import Caller, OfSeries, Outcome, decide
+from swarmproof.judge.checks.performance.doubts import Caller, OfAnswer, OfSeries, Outcome, decide
 from swarmproof.judge.checks.performance.measuring import sliding_windows
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language.limits import AFTER, Limit, Result, Stretch
@@ -21,7 +21,7 @@ from swarmproof.judge.verdict import plural
 from swarmproof.records.measurements.distribution import LARGEST, Distribution
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import OF_SCRIPT
-from swarmproof.records.prometheus import PROMETHEUS_JSON, Answer, Series
+from swarmproof.records.prometheus import Answer, Series
 from swarmproof.records.promql import Reach, reach_of
 
 
@@ -68,15 +68,11 @@ def evaluate_query(limit: Limit, name: str, answer: Answer | None, period: Perio
         return Result.unknown(limit, Message(why))
     if clash := _why_ambiguous(limit, name, store):
         return Result.unknown(limit, clash)
-    if answer is None:
-        return Result.unknown(limit, Message(f"{PROMETHEUS_JSON} has no answer to the query", "repeat the run"))
-    if answer.problem:
-        return Result.unknown(limit, Message(answer.problem, answer.next_step))
-    if not period.stretches:
+    if doubt := decide(OfAnswer(Outcome.UNMEASURED, None, answer, period), Caller.FINAL).why:
+        return Result.unknown(limit, doubt)
+    if answer is None or not period.stretches:
         text = f"{limit.left} was not measured"
         return Result(None, False, Message(text, "check the threshold: the run has no such phase", details=text))
-    if not answer.series:
-        return Result.unknown(limit, Message("the query returned no series"))
     return _result(limit, name, _readings(limit, answer, period))
 
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from swarmproof.core.message import Message
+from swarmproof.judge.checks.performance.doubts import Caller, OfClasses, Outcome, decide
 from swarmproof.judge.kinds import OVERLOAD
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selector_syntax import Selector
@@ -49,7 +50,8 @@ def result_without_faults(case: Case, limit: Limit, result_of: Callable[[Limit],
     # A class whose only requests were cut off by the end of the load has no ratio.
     results = {name: one for name, one in results.items() if one.measured is not None or one.holds is None}
     if not results:
-        return Result.unknown(limit, Message("no request of a class without faults has ended"))
+        unmeasured = Result(None, False, Message(f"{limit.left} was not measured"))
+        return decide(OfClasses(Outcome.UNMEASURED, None), Caller.FINAL).applied_to(unmeasured, limit)
     name = max(results, key=lambda name: _badness(limit, results[name]))
     worst = results[name]
     if worst.holds is None or worst.measured is None:

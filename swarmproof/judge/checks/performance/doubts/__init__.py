@@ -9,6 +9,8 @@ that the row leaves out with a reason.
 
 from swarmproof.judge.checks.performance.doubts.decision import Decision, decide
 from swarmproof.judge.checks.performance.doubts.readings import (
+    OfAnswer,
+    OfClasses,
     OfComparedLimit,
     OfComparedName,
     OfLimit,
@@ -30,6 +32,8 @@ __all__ = [
     "Caller",
     "Cause",
     "Decision",
+    "OfAnswer",
+    "OfClasses",
     "OfComparedLimit",
     "OfComparedName",
     "OfLimit",

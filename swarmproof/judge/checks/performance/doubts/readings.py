@@ -150,6 +150,22 @@ class OfMemory(Reading):
     limit: Limit
     #: By the name of each instance that lacks samples, the longest time without one. None if it has none at all.
     gaps_s: Mapping[str, float | None]
+    #: Why the file of the samples cannot be trusted, or "".
+    damage: str = ""
+
+
+@dataclass(frozen=True)
+class OfClasses(Reading):
+    """A limit `without faults`: the same limit on each class whose server had none."""
+
+
+@dataclass(frozen=True)
+class OfAnswer(Reading):
+    """What Prometheus answered to the query of a limit, before any series is measured."""
+
+    #: None if the run has not stored one.
+    answer: Answer | None
+    period: Period
 
 
 @dataclass(frozen=True)

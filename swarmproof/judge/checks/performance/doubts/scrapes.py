@@ -5,14 +5,23 @@ from collections import Counter
 from typing import Final
 
 from swarmproof.core.message import Message
-from swarmproof.judge.checks.performance.doubts.readings import OfSeries
+from swarmproof.judge.checks.performance.doubts.readings import OfAnswer, OfSeries
 from swarmproof.judge.verdict import plural
-from swarmproof.records.prometheus import MIN_SCRAPES, is_hint
+from swarmproof.records.prometheus import MIN_SCRAPES, PROMETHEUS_JSON, is_hint
 
 #: Single scrapes fail in healthy systems too. A larger share, or two in a row, could hide what the limit is about.
 MAX_MISSED_SHARE: Final = 0.1
 #: `rate` needs this many scrapes in its range.
 _RATE_SCRAPES: Final = 2
+
+
+def why_answer_is_missing(reading: OfAnswer) -> Message | None:
+    """A limit on a phase that the run does not have is missed, whatever series there are."""
+    if (answer := reading.answer) is None:
+        return Message(f"{PROMETHEUS_JSON} has no answer to the query", "repeat the run")
+    if answer.problem:
+        return Message(answer.problem, answer.next_step)
+    return Message("the query returned no series") if reading.period.stretches and not answer.series else None
 
 
 def why_answer_is_partial(reading: OfSeries) -> Message | None:

@@ -16,6 +16,8 @@ from swarmproof.judge.checks.performance.doubts.hung_requests import (
 )
 from swarmproof.judge.checks.performance.doubts.memory_gaps import why_memory_gaps_may_decide
 from swarmproof.judge.checks.performance.doubts.readings import (
+    OfAnswer,
+    OfClasses,
     OfComparedLimit,
     OfComparedName,
     OfLimit,
@@ -303,8 +305,26 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_ONLY_FINAL,
     ),
     Doubt(
+        "no-spared-requests", Cause.SAMPLES, _UNMEASURED, OfClasses,
+        lambda _: "no request of a class without faults has ended",
+        "A limit is [`without faults`](thresholds.md#classes-without-faults), and no request of those classes has "
+        "ended.",
+        omitted=dict.fromkeys(_ONLY_FINAL, "only the result judges a limit `without faults`"),
+    ),
+    Doubt(
+        "damaged-samples", Cause.SERVER_FIGURES, _MET | _MISSED, OfMemory,
+        lambda on: on.damage,
+        "The samples of the services' memory are damaged, or the end of the load was not recorded.",
+        omitted=_ONLY_FINAL,
+    ),
+    Doubt(
         "memory-gap", Cause.SERVER_FIGURES, _MET | _MISSED, OfMemory, why_memory_gaps_may_decide,
         "The samples of a service's [memory](thresholds.md#memory) have a gap, in which its peak may lie.",
+        omitted=_ONLY_FINAL,
+    ),
+    Doubt(
+        "no-answer", Cause.SERVER_FIGURES, _UNMEASURED, OfAnswer, scrapes.why_answer_is_missing,
+        "A query has failed, was not stored, or returned no series.",
         omitted=_ONLY_FINAL,
     ),
     Doubt(
