@@ -7,6 +7,7 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.message import SERVER_LOG
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import OK, LatencyStore
+from swarmproof.records.measurements.roles import Role, is_http
 from swarmproof.records.service.reply_gaps import GapKind, ReplyGaps
 
 _PHRASES: Final = {
@@ -24,13 +25,21 @@ _STEPS: Final = {
 
 
 def describe_replies(answered: int, latency: LatencyStore) -> str:
-    """Say how many of the successful replies were compared with their requests, and how many were only received."""
-    received = sum(latency.outcomes(name)[OK] for name in latency.evidence.replies.unmatched)
-    matched = f"{grouped(answered - received)} replies matched their requests"
-    if not received:
-        return matched
-    acknowledged = f"{plural(received, 'request')} {'was' if received == 1 else 'were'} acknowledged"
-    return f"{matched}, and {acknowledged}" if answered > received else acknowledged
+    """Say how many of the successful replies were compared with their requests, and how many were only received.
+
+    An HTTP response need not repeat anything of its request.
+    """
+    evidence = latency.evidence
+    received = sum(latency.outcomes(name)[OK] for name in evidence.replies.unmatched)
+    ours = {name for name in latency.rows_in(Role.REQUEST) if is_http(name)} - evidence.heard - evidence.one_way
+    http = min(sum(latency.outcomes(name)[OK] for name in ours), answered - received)
+    matched = answered - received - http
+    parts = (
+        (matched, f"{grouped(matched)} replies matched their requests"),
+        (http, f"{plural(http, 'HTTP request')} succeeded"),
+        (received, f"{plural(received, 'request')} {'was' if received == 1 else 'were'} acknowledged"),
+    )
+    return ", and ".join(text for count, text in parts if count > 0)
 
 
 def describe_gaps(found: ReplyGaps) -> Iterator[str]:

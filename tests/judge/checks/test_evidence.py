@@ -64,6 +64,12 @@ def test_responses_of_others_are_valid_by_their_own_rules_and_said_to_be(tmp_pat
     assert check.reason.startswith("20 requests succeeded; 1 request failed")
 
 
+@pytest.mark.parametrize(("operation", "is_matched"), [("envelope echo", True), ("GET /", False)])
+def test_http_responses_are_not_said_to_match_their_requests(tmp_path: Path, operation: str, is_matched: bool) -> None:
+    check = judge(a_run(tmp_path, answered(operation))).check("protocol")
+    assert (check.verdict, check.reason.startswith("20 "), "matched" in check.reason) == ("valid", True, is_matched)
+
+
 def test_wrong_replies_are_told_of_all_replies(tmp_path: Path) -> None:
     run = a_run(tmp_path, answered())
     log = ViolationLog(run.violations_dir / "w.jsonl", "w")
