@@ -22,7 +22,7 @@ def _by_recovery_time(case: Case, limit: Limit, limited_failures: set[str | None
     reading = OfRecovery(Outcome.of_figure(limit, at_most_s), at_most_s, limit, case, at_least_s, limited_failures)
     decision = decide(reading, Caller.FINAL)
     if decision.why:
-        return Result.unknown(limit, decision.why, at_most_s)
+        return Result.unknown(limit, decision.why, decision.measured)
     text = limit.left + remark if at_most_s is None else limit.show(_as_reported(limit, at_most_s), remark=remark)
     if decision.outcome is not Outcome.MET:
         return Result(at_most_s, False, Message(text))

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.recovery import RecoveryTime
 from tests.ground_truth.simulator.play import Run, play
 from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
@@ -63,6 +64,11 @@ def marked(scenario: Scenario, at_s: float) -> Run:
 def test_a_step_leaves_the_limit_in_doubt(name):
     result = play(STEPS[name]).result
     assert (result.limits, result.verdict) == ((None,), "valid")
+
+
+def test_the_recovery_time_beside_a_step_is_not_reported_as_the_figure():
+    (row,) = thresholds.assess(play(STEP).case).evidence["results"]
+    assert (row["holds"], row["measured"]) == (None, None)
 
 
 @pytest.mark.parametrize("name", NO_STEPS)
