@@ -3,10 +3,10 @@
 import math
 
 from swarmproof.judge.checks.performance.diverted_limits import Diverted
-from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limit_names import find_metric
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.report.comparison.change import Change
+from swarmproof.report.comparison.figures import whole_samples
 from swarmproof.report.contents import Contents
 
 
@@ -34,12 +34,11 @@ def _diverted(change: Change, contents: Contents, figure: float) -> Diverted | N
     store = contents.latency
     if not (store.evidence.diverted_samples.seconds or store.evidence.redirects.seconds):
         return None
-    info, span = find_metric(store, change.operation), store.span()
+    info = find_metric(store, change.operation)
     is_time = change.statistic.can_be_time and (not info or info.is_time)
     unit = "s" if is_time else None
     if change.statistic.is_rate:
         unit = "/s"
     limit = Limit(change.text, "", change.metric, change.operation, None, None, "<", figure, unit, aborts=False)
-    stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
-    samples = Samples.of(store, limit, [(int(span.begin_s), stop)], span)
+    samples = whole_samples(store, limit)
     return Diverted.of(samples, contents.info) if samples else None

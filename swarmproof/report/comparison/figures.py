@@ -1,9 +1,11 @@
 """The figures of requests that `compare --fail-if` compares, in a whole run or in its stretches."""
 
 import itertools
+import math
 from collections.abc import Sequence
 
-from swarmproof.judge.limit_language.limits import Stretch
+from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.limit_language.phases import seconds_with_requests
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.histogram import Histogram
@@ -11,6 +13,13 @@ from swarmproof.records.measurements.latency import CANCELLED, LatencyStore
 from swarmproof.report.comparison.change import Change
 from swarmproof.report.numbers import in_words
 from swarmproof.report.topics.metrics import shown
+
+
+def whole_samples(store: LatencyStore, limit: Limit, view: LatencyStore | None = None) -> Samples | None:
+    """Return what a threshold would apply to in all seconds of a run. `view` is a part of `store` to take them from."""
+    span = store.span()
+    stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
+    return Samples.of(store if view is None else view, limit, [(int(span.begin_s), stop)], span)
 
 
 def extent_of(statistic: Statistic, store: LatencyStore) -> Stretch:

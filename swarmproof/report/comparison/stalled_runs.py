@@ -1,14 +1,14 @@
 """The figure that a compared run might have had without the delays of its generator."""
 
-import math
 from typing import Final
 
 from swarmproof.judge.checks.load.lag import long_stalls
-from swarmproof.judge.checks.performance.stalled_limits import Delays, figures_with_and_without
+from swarmproof.judge.checks.performance.stalled_limits import Delays, without_delays
 from swarmproof.judge.limit_language.limit_names import find_metric
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.statistics import Statistic
 from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.report.comparison.figures import whole_samples
 
 #: `lateness_in` is an estimate, and a busy machine also slows the system calls within a service time. So a remainder
 #: below this share of the lateness shows nothing about the server.
@@ -32,15 +32,15 @@ def lateness_in(store: LatencyStore, statistic: Statistic, name: str | None, mea
 def _figure_without(
     delays: Delays, store: LatencyStore, statistic: Statistic, name: str | None, measured: float
 ) -> float:
-    info, span = find_metric(store, name), store.span()
+    info = find_metric(store, name)
     is_time = statistic.can_be_time and (not info or info.is_time)
     sign, unit = "<", "s" if is_time else None
     if statistic.is_rate:
         sign, unit = ">", "/s"
     limit = Limit(statistic.name, "", statistic.name, name, None, None, sign, measured, unit, aborts=False)
-    stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
-    if (figures := figures_with_and_without(store, limit, [(int(span.begin_s), stop)], span, delays)) is None:
+    if (samples := whole_samples(store, limit)) is None or (estimate := without_delays(samples, delays)) is None:
+        return measured
+    if (of_samples := samples.figure()) is None or (best := estimate.figure()) is None:
         return measured
     # A compared figure can include pushes, which the samples of a threshold without a name leave out.
-    of_samples, best = figures
     return best + max(measured - of_samples, 0.0)

@@ -1,6 +1,5 @@
 """Decides whether users that were still waiting for a reply or a push can have hidden a regression."""
 
-import math
 from dataclasses import replace
 from typing import Final
 
@@ -15,6 +14,7 @@ from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import store_for
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.report.comparison.change import Change
+from swarmproof.report.comparison.figures import whole_samples
 from swarmproof.report.contents import Contents
 
 #: Both runs may end with long waits, as with long polls or the pushes of a finished job. These then differ by up to
@@ -59,6 +59,4 @@ def _waited_s(samples: Samples, contents: Contents) -> float:
 
 
 def _samples_of(contents: Contents, limit: Limit) -> Samples | None:
-    store, span = contents.latency, contents.latency.span()
-    stop = max(math.ceil(span.end_s), (store.newest_second() or 0) + 1)
-    return Samples.of(store_for(store, limit.operation), limit, [(int(span.begin_s), stop)], span)
+    return whole_samples(contents.latency, limit, store_for(contents.latency, limit.operation))

@@ -1,7 +1,7 @@
 """Decides whether the generator's own delays can explain a missed limit. They never turn it into one that is met."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import Flag, auto
 from functools import cache, cached_property, partial
@@ -14,13 +14,11 @@ from swarmproof.core.units import US_PER_S
 from swarmproof.core.yielding import interruptible
 from swarmproof.judge.checks.performance.lateness_discount import REPEAT_ON_TIME, LatenessDiscount, includes_reading
 from swarmproof.judge.checks.performance.measuring import Samples
-from swarmproof.judge.limit_language.limits import Limit, Stretch
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS, StallDiscount, backlog_seconds, possible_timeouts
 from swarmproof.records.measurements.evidence import CallFailure
 from swarmproof.records.measurements.histogram import HIGHEST_US, Histogram, merge
-from swarmproof.records.measurements.latency import SERVICE, LatencyStore
+from swarmproof.records.measurements.latency import SERVICE
 from swarmproof.records.measurements.metrics import GROUP
-from swarmproof.records.run.span import Span
 
 #: Earlier stalls are not examined, so that checking a live window takes no longer as the run goes on.
 _LOOK_BACK_S: Final = 60
@@ -201,14 +199,3 @@ def _met_without(
         return None  # this saves a pass over every second
     best = figure(estimate) if (estimate := without_delays(samples, delays)) else None
     return best if best is not None and limit.holds(best) else None
-
-
-def figures_with_and_without(
-    store: LatencyStore, limit: Limit, stretches: Sequence[Stretch], load: Span | None, delays: Delays
-) -> tuple[float, float] | None:
-    """Return the figure of the samples, and their figure `without_delays`; None if either is unknown."""
-    samples = Samples.of(store, limit, stretches, load)
-    if samples is None or (estimate := without_delays(samples, delays)) is None:
-        return None
-    measured, best = samples.figure(), estimate.figure()
-    return None if measured is None or best is None else (measured, best)
