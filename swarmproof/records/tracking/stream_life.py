@@ -466,6 +466,7 @@ def is_counted(error: BaseException) -> bool:
     return any(exception_state(part).is_counted_failure for part in (error, *arguments_of(error)))
 
 
+@bookkeeping
 def fails_block(manual_result: object, error: object, raised: BaseException | None) -> bool:
     """Whether a `catch_response` block ends as a failure, by the script's decision, its error or an exception."""
     if manual_result is not None:

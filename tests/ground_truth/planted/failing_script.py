@@ -23,6 +23,12 @@ def check_in_greenlet():
     assert 1 + 1 == 3
 
 
+def raise_in_block(client):
+    for is_streamed in (False, True):
+        with contextlib.suppress(Exception), client.get("/stock", catch_response=True, stream=is_streamed):
+            raise KeyError
+
+
 class Stock(locust.HttpUser):
     host = f"http://{ADDRESS}"
     load = Load(users=1, iterations=3)
@@ -33,6 +39,7 @@ class Stock(locust.HttpUser):
         with contextlib.suppress(Exception):
             self.client.get("/stock")
             self.client.post("/stock")  # the server has no such method
+        raise_in_block(self.client)
         check_in_task()
 
 
@@ -45,6 +52,7 @@ class Visitor(swarmproof.FastHttpUser):
         with contextlib.suppress(Exception), group("visit"):
             self.client.get("/ours")
             self.client.post("/ours")
+        raise_in_block(self.client)
         gevent.spawn(check_in_greenlet).join()
 
 

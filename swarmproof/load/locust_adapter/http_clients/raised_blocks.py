@@ -8,16 +8,19 @@ from collections.abc import Callable
 
 from gevent import Timeout, getcurrent
 
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 
+@bookkeeping
 def is_stream_given_up(error: BaseException) -> bool:
     """Whether it is the script's timeout, and has ended a wait for a stream that did not flow. Its outcome is open."""
     stream = greenlet_state(getcurrent()).latest_stream
     return isinstance(error, Timeout) and stream is not None and stream.was_interrupted_in_silence
 
 
+@bookkeeping
 def fail_if_unhandled(error: BaseException, withdraw: Callable[[BaseException], None]) -> None:
     """This exception has left the block of a success, which `withdraw` turns into a failure."""
     exception_state(error).withdrawals += (withdraw,)

@@ -12,6 +12,7 @@ from importlib.machinery import PathFinder, SourceFileLoader
 
 PACKAGES = (
     "swarmproof.load.observing.",
+    "swarmproof.load.locust_adapter.http_clients.raised_blocks",
     "swarmproof.load.locust_adapter.task_counts",
     "swarmproof.load.locust_adapter.task_lists",
     "swarmproof.load.measuring.",
