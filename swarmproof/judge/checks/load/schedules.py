@@ -12,6 +12,7 @@ from swarmproof.judge.checks.load.dropped import arrivals_in_outages, drops_in_o
 from swarmproof.judge.checks.load.empty_feeds import empty_feeds
 from swarmproof.judge.checks.load.queues import is_held_by_queue, why_starved
 from swarmproof.judge.checks.load.sizing import UTILIZATION, advice_on_processes, size_load
+from swarmproof.judge.checks.performance.undelivered import is_tolerated
 from swarmproof.judge.kinds import (
     ABSENT_CLASS,
     CUT_TASKS,
@@ -109,7 +110,7 @@ class _Schedule:
     def _why_unsent(self) -> Message | None:
         outcome = self._outcome
         dropped = outcome.dropped if outcome.dropped and not drops_in_outages(self._case) else 0
-        backlog = 0 if self._have_users_ended() else self._backlog()
+        backlog = 0 if self._has_ended_as_declared() else self._backlog()
         due = outcome.started + outcome.dropped + backlog
         if dropped + backlog <= MAX_MISSING_SHARE * due:
             return None
@@ -122,8 +123,10 @@ class _Schedule:
             step = self._feeds.explain(Message(text, advice_on_processes(sizing, self._case.info))).next_step
         return Message(text, step or kind_of(MISSED_ARRIVALS).remedy)  # that of the run's own finding
 
-    def _have_users_ended(self) -> bool:
-        """Whether all users ended by themselves, as when their data ran out. Nobody was left for later arrivals."""
+    def _has_ended_as_declared(self) -> bool:
+        """Whether all users ended by themselves, as when their data ran out, and an early end is tolerated."""
+        if not all(is_tolerated(self._case.info, "early-end", name) for name in self._group.classes):
+            return False
         recorded = self._case.latency.evidence.load.classes if self._case.latency else {}
         accounts = [recorded[name] for name in self._group.classes if name in recorded]
         return 0 < sum(one.started for one in accounts) <= sum(one.ends.total() for one in accounts)
