@@ -14,7 +14,7 @@ from locust.user.task import DefaultTaskSet, TaskSet
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import LAMBDA, is_task_set, task_name
-from swarmproof.load.locust_adapter.task_starts import lateness_ns
+from swarmproof.load.locust_adapter.task_starts import can_pass_on, lateness_ns
 from swarmproof.load.locust_adapter.users import note_stopped_users
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_step, end_step, is_cut_off, run_task_set
 from swarmproof.records.internal_errors import bookkeeping
@@ -80,8 +80,8 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
                 runs.end(end, began_ns + state.row_wait_ns if has_time else None, weight)
                 if end is TaskEnd.COMPLETED:
                     count_diverted_block(life, name, served_ns)
-                elif end is TaskEnd.SENT_NOTHING and isinstance(error, InterruptTaskSet):
-                    _count_empty_interrupt(life, name)
+                elif end is TaskEnd.SENT_NOTHING and isinstance(error, InterruptTaskSet) and can_pass_on():
+                    runs.count_passed_on()
                 if isinstance(error, StopUser):
                     on_stop_user(self.user)
                 if is_step:
@@ -102,11 +102,6 @@ def count_tasks(on_first_task: UserCallback, on_stop_user: UserCallback) -> None
     for owner in (DefaultTaskSet, TaskSet):
         patches.unwrap(owner, "execute_task")
         patches.wrap(owner, "execute_task", counting)
-
-
-@bookkeeping
-def _count_empty_interrupt(life: UserLife, name: str) -> None:
-    recorder.evidence.load.classes[life.class_name].empty_interrupts[task_name(name)] += 1
 
 
 @bookkeeping

@@ -3,7 +3,7 @@
 Every task set, however nested, runs its steps through `TaskSet.execute_next_task` and thinks in `TaskSet.wait`. Both
 are wrapped while tasks are scheduled. Under `--rate` alone, each step is a task. Under a `Load` or `--iterations`, a
 task is one pass through a sequence, or else one step; see `task_goes_on`. That is also an *iteration*,
-under any load.
+under any load. Under a rate, a task that only calls `interrupt()` passes its arrival on to the next one.
 
 The delay of a start is added to the requests that the task begins before any of them has ended. A wait for a
 connection before them is part of that delay. The greenlets and executor jobs that a task starts are part of the task.
@@ -15,7 +15,7 @@ from typing import Any
 
 from gevent import GreenletExit, getcurrent
 from locust import SequentialTaskSet, User
-from locust.exception import InterruptTaskSet, StopTest, StopUser
+from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImmediately, StopTest, StopUser
 from locust.user.task import LOCUST_STATE_STOPPING, TaskSet
 from locust.user.users import PytestUser
 
@@ -121,20 +121,43 @@ def _on_schedule(execute: Callable[[Any], None]) -> Callable[[Any], None]:
             raise
         except InterruptTaskSet:
             raise  # the step ends in the enclosing task set, after this one's `on_stop`
-        except BaseException:
-            _end_step(gate, self)
+        except BaseException as error:
+            _end_step(gate, self, error)
             raise
         _end_step(gate, self)
 
     return execute_next_task
 
 
-def _end_step(gate: GreenletSchedule, task_set: Any) -> None:
+def _end_step(gate: GreenletSchedule, task_set: Any, error: BaseException | None = None) -> None:
     if not gate.has_load:
         gate.is_in_sequence = has_steps_left(task_set)
     elif task_goes_on(task_set):
         return
-    gate.end_task()
+    if error is not None and has_left_task_set(error) and (owner := unused_arrival()) and owner.pass_on():
+        gate.is_between_tasks = isinstance(error, RescheduleTask)  # only then does Locust think first
+    else:
+        gate.end_task()
+
+
+def has_left_task_set(error: BaseException | None) -> bool:
+    """Whether this is what `interrupt()` becomes in the enclosing task set."""
+    is_rescheduled = isinstance(error, RescheduleTask | RescheduleTaskImmediately)
+    return error is not None and is_rescheduled and isinstance(error.__context__, InterruptTaskSet)
+
+
+def can_pass_on() -> bool:
+    """Whether the current greenlet's arrival is still free for another task, if this one has only interrupted."""
+    part = greenlet_state(getcurrent()).task_part
+    return part is not None and part.task.user.can_pass_on()
+
+
+def unused_arrival() -> GreenletSchedule | None:
+    """Return the gate of the current greenlet's task, if that has an arrival and has sent nothing for it."""
+    part = greenlet_state(getcurrent()).task_part
+    if part is None or part.task.has_request or part.has_children:
+        return None
+    return part.task.user if part.task.user.has_rate else None
 
 
 def task_goes_on(task_set: Any) -> bool:

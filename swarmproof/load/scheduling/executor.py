@@ -14,7 +14,7 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import wait_interruptibly
-from swarmproof.load.scheduling.gate import ClassTally, Gate
+from swarmproof.load.scheduling.gate import ClassTally, Gate, RateGate
 from swarmproof.load.scheduling.messages import Order, Status
 from swarmproof.load.scheduling.user_pool import UserPool
 from swarmproof.load.timing.pace import Pace
@@ -158,6 +158,7 @@ class Executor:
             for key, count in zip((TASKS_STARTED, TASKS_WITH_REQUEST, TASKS_ENDED, TASK_US), counts, strict=True):
                 if count and self._has_rate:
                     evidence.activity[key][second] += count
+            tally.only_interrupts &= not tally.with_request
             tally.started = tally.with_request = tally.ended = tally.task_ns = 0
         self._second_end_ns = (now_ns // NS_PER_S + 1) * NS_PER_S
 
@@ -191,7 +192,7 @@ class Executor:
             self.notify()
 
     def new_gate(self, class_name: str) -> Gate:
-        return Gate(
+        return (RateGate if self._has_rate else Gate)(
             self, class_name, self.tallies[class_name], keeps_think_time=not self._has_rate, has_load=self.has_load
         )
 

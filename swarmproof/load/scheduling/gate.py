@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic_ns
 from types import SimpleNamespace
-from typing import Any, Protocol
+from typing import Any, Final, Protocol
 
 from gevent import get_hub, getcurrent
 from locust.exception import StopUser
@@ -12,6 +12,9 @@ from locust.exception import StopUser
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, wait_interruptibly
 from swarmproof.load.scheduling.messages import SHARED
 from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
+
+#: So many tasks in a row may pass an arrival on. If nine of ten do, that is too few for one arrival in 40,000.
+MAX_PASSES: Final = 100
 
 
 class TaskSource(Protocol):
@@ -35,6 +38,8 @@ class ClassTally:
     task_ns: int = 0
     #: Whether any task of the test has made a request whose response time can show its lateness.
     has_timed_requests: bool = False
+    #: Whether an arrival was passed on `MAX_PASSES` times, and no task has made a request since.
+    only_interrupts: bool = False
 
 
 class Gate(GreenletSchedule):
@@ -103,3 +108,23 @@ class Gate(GreenletSchedule):
 
     def wake_soon(self) -> None:
         get_hub().loop.run_callback(self.wake)
+
+
+class RateGate(Gate):
+    """Under a rate, a task that only leaves its task set passes its arrival on to the user's next task."""
+
+    has_rate = True
+    #: The start of the latest arrival that was passed on, and how often it was.
+    _passed_ns = _passes = 0
+
+    def can_pass_on(self) -> bool:
+        is_used_up = self._passed_ns == self.started_ns and self._passes >= MAX_PASSES
+        return not is_used_up and (self.tally.with_request > 0 or not self.tally.only_interrupts)
+
+    def pass_on(self) -> bool:
+        if not self.can_pass_on():
+            self.tally.only_interrupts = True
+            return False
+        self._passes = self._passes + 1 if self._passed_ns == self.started_ns else 1
+        self._passed_ns = self.started_ns
+        return True

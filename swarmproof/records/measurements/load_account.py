@@ -15,7 +15,7 @@ from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.latency_recorder import FAILED, NO_RESPONSE, OK, OUTCOMES, UNKNOWN
 from swarmproof.records.measurements.second_counts import add_counts
 from swarmproof.records.service.queue_use import QueueUse
-from swarmproof.records.service.task_times import TaskEnd, TaskEnds
+from swarmproof.records.service.task_times import TaskEnd
 
 #: A script can make up task names without end. Further ones are counted under `OTHER_TASKS`.
 MAX_TASK_NAMES: Final = 1000
@@ -135,8 +135,6 @@ class ClassAccount:
     unserved: Counter[int] = field(default_factory=Counter)
     #: By task name, the number of each `TaskEnd`.
     task_ends: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(TaskEnd)))
-    #: By task name, the runs that sent nothing and ended with `interrupt()`. Releases up to 0.6.0 counted none.
-    empty_interrupts: Counter[str] = field(default_factory=Counter)
     #: The users that sent a request, tried to connect or got a push.
     active_users: int = 0
     idle: Counter[IdleUser] = field(default_factory=Counter)
@@ -161,11 +159,6 @@ class ClassAccount:
     @property
     def waiting_for_queues(self) -> Counter[int]:
         return sum((use.waiting for use in self.queues.values()), Counter[int]())
-
-    def only_interrupts(self, task: str) -> bool:
-        """Whether each run of this task did nothing but leave its task set."""
-        ends = TaskEnds(*self.task_ends.get(task, ()))
-        return not (ends.completed or ends.failed) and self.empty_interrupts[task] >= max(ends.sent_nothing, 1)
 
     def count_for_node(self, address: str, outcome: int, at_ns: int, count: int = 1) -> None:
         self.nodes[address][outcome] += count
@@ -218,7 +211,6 @@ class ClassAccount:
             "has_service": self.has_service,
             "unserved": dict(self.unserved),
             "task_ends": dict(self.task_ends),
-            "empty_interrupts": dict(self.empty_interrupts),
             "active_users": self.active_users,
             "idle": [[*end, until_s, count] for (end, until_s), count in self.idle.items()],
             "longest_idle_s": self.longest_idle_s,
@@ -274,8 +266,6 @@ class ClassAccount:
         self.addresses.update(map(str, plain.get("addresses", ())))
         self.ports.update(map(int, plain.get("ports", ())))
         self.connections.add(plain.get("connections", {}), shift_s)
-        for name, count in plain.get("empty_interrupts", {}).items():
-            self.empty_interrupts[str(name)] += int(count)
         self.active_users += int(plain.get("active_users", 0))
         for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):
             end = UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))

@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final
 import numpy as np
 
 from swarmproof.core.units import NS_PER_S
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.histogram import GrowingHistogram, Histogram
 from swarmproof.records.recorder import recorder
 from swarmproof.records.service.task_times import TaskEnd, TaskScope
@@ -30,11 +30,14 @@ class TaskSecond:
     waits_us: Counter[int] = field(default_factory=Counter)
     #: The runs whose duration represents no other run.
     timed_singly: int = 0
+    #: As in `TaskRow`.
+    passed_on: int = 0
 
     def pack(self, name: str, second: int, sender: str, scope: TaskScope) -> list[object]:
         """Return the row for a delta."""
         durations, waits = _packed(self.durations_us), _packed(self.waits_us)
-        return [name, second, self.ends, durations, sender, scope.value, waits, self.timed_singly < sum(self.ends)]
+        row = [name, second, self.ends, durations, sender, scope.value, waits, self.timed_singly < sum(self.ends)]
+        return [*row, self.passed_on] if self.passed_on else row
 
 
 def _packed(times_us: Counter[int]) -> list[object]:
@@ -60,6 +63,8 @@ class WholeRun:
     has_failed: bool = False
     #: Whether a queue had no row for the rest of it, so that its time says nothing.
     lacks_row: bool = False
+    #: Whether it has ended with `interrupt()`, so that the next task gets its arrival if it has sent nothing.
+    passes_on: bool = False
 
 
 class TaskRuns:
@@ -120,6 +125,11 @@ class TaskRuns:
     def add_whole(self, end: TaskEnd, began_ns: int | None) -> None:
         """Count and time a visit or a pass. Beside the cost of one of these, timing each costs little."""
         self.end(end, began_ns, 1)
+
+    @bookkeeping
+    def count_passed_on(self) -> None:
+        """A run that sent nothing has left its arrival to the next task."""
+        self._second_at(monotonic_ns()).passed_on += 1
 
     def take(self) -> tuple[int, dict[int, TaskSecond]]:
         """Return the number of runs since the last call, and their ends by second."""

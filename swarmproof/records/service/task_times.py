@@ -57,6 +57,8 @@ class TaskRow(NamedTuple):
     scope: TaskScope = TaskScope.FUNCTION
     waits: Packed = NO_TIMES
     is_sampled: bool = True
+    #: Of the runs that sent nothing, those that only called `interrupt()` under a rate, and so used no arrival.
+    passed_on: int = 0
 
     @property
     def operation(self) -> str:
@@ -82,8 +84,8 @@ def task_rows(rows: Iterable[Sequence[Any]], shift_s: int = 0) -> Iterator[TaskR
         ends = TaskEnds(int(completed), int(failed), int(sent_nothing), int(cut_off))
         head = str(name), int(second) + shift_s, ends, checked(durations)
         if rest:
-            sender, scope, waits, is_sampled = rest
-            yield TaskRow(*head, str(sender), TaskScope(scope), checked(waits), bool(is_sampled))
+            sender, scope, waits, is_sampled, *passed_on = rest
+            yield TaskRow(*head, str(sender), TaskScope(scope), checked(waits), bool(is_sampled), sum(passed_on))
         else:
             yield TaskRow(*head)
 
@@ -144,6 +146,7 @@ def summed_tasks(parts: Iterable[tuple[Iterable[Sequence[Any]], int]]) -> list[l
             scope.value,
             HistogramSum(row.waits for row in rows).histogram().pack(),
             any(row.is_sampled for row in rows),
+            *filter(None, [sum(row.passed_on for row in rows)]),
         ]
         for (name, second, sender, scope), rows in alike.items()
     ]

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from time import monotonic_ns
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from greenlet import getcurrent
 
@@ -15,6 +15,9 @@ _ROUNDING_NS: Final = 1_000_000
 
 class GreenletSchedule:
     """The gate that one greenlet passes before and after each task. Subclasses decide when its tasks start."""
+
+    #: Whether its tasks start at the arrivals of a rate.
+    has_rate: ClassVar[bool] = False
 
     def __init__(self, *, keeps_think_time: bool = False, has_load: bool = False) -> None:
         #: Whether `wait_time` applies between tasks. Within one it always does.
@@ -63,6 +66,14 @@ class GreenletSchedule:
         `is_begun` marks a later step of a sequence, which should be served first.
         """
 
+    def can_pass_on(self) -> bool:
+        """Whether the current task has an arrival that the next one may use, if this one only leaves its task set."""
+        return False
+
+    def pass_on(self) -> bool:
+        """The current task has only left its task set. Return whether the next one uses its arrival."""
+        return False
+
     def skip_think_time(self, task_set: Any) -> None:
         """This task set would think now, but for `keeps_think_time`."""
 
@@ -98,6 +109,8 @@ class TaskPart:
     has_ended_request: bool = False
     #: A wait for a connection after the task's first request, which the next request includes.
     waited_ns: int = 0
+    #: Whether it has started a greenlet or job, which may yet send a request.
+    has_children: bool = False
 
     def lateness_ns(self, began_ns: int) -> int:
         task = self.task
@@ -108,4 +121,5 @@ class TaskPart:
 
     def for_child(self) -> TaskPart:
         """Return the part of a greenlet or job that this one starts now."""
+        self.has_children = True
         return TaskPart(self.task, is_early=bool(self.lateness_ns(monotonic_ns())))

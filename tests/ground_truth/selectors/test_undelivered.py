@@ -123,20 +123,14 @@ def test_empty_arrivals_leave_the_limits_on_their_class_undecided(name, is_conce
     assert row_of(with_empty_tasks(f"p95{name} < 1ms", 50))["holds"] is False
 
 
-@pytest.mark.parametrize(
-    ("completed", "interrupts", "expected"),
-    [(0, 30, True), (1, 30, None), (0, 29, None)],
-    ids=["only leaves", "sends at times", "returns at times"],
-)
-def test_a_task_that_only_interrupts_is_no_missing_load(completed, interrupts, expected):
-    ends = {"Tour.read": [70, 0, 0, 0], "Tour.leave": [completed, 0, 30, 0]}
-    delta = delta_of(steady("A", "GET /"), tasks=[task("A", name, 5, row) for name, row in ends.items()])
+@pytest.mark.parametrize(("passed_on", "expected"), [(300, True), (293, True), (290, None), (0, None)])
+def test_a_task_that_passes_its_arrival_on_is_no_missing_load(passed_on, expected):
+    tasks = [task("A", "Tour.read", 5, [70, 0, 0, 0]), [*task("A", "Tour.leave", 5, [0, 0, 300, 0]), passed_on]]
     profile = resolve([DeclaredClass(name="A", load={"rate": 10})], LoadOptions())
-    case = run_of("p95 < 1s", delta, PERIOD | LoadInfo(profile=profile))
-    case.latency.evidence.load.add({"A": {"task_ends": ends, "empty_interrupts": {"Tour.leave": interrupts}}})
+    case = run_of("p95 < 1s", delta_of(steady("A", "GET /"), tasks=tasks), PERIOD | LoadInfo(profile=profile))
     assert row_of(case)["holds"] is expected
-    found = [(row.tasks, row.has_workers) for row in empty_arrivals(case.latency, case.info)]
-    assert found == ([] if expected else [(["Tour.leave"], False)])
+    found = [(row.empty, row.arrivals, row.tasks) for row in empty_arrivals(case.latency, case.info)]
+    assert found == ([] if expected else [(300 - passed_on, 370 - passed_on, ["Tour.leave"])])
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """User classes of every kind for a rate of tasks. Tests choose them by name; TASK_QUERY instructs the server."""
 
-import itertools
 import os
 import urllib.request
 
@@ -91,30 +90,12 @@ class Nested(FastHttpUser):
     tasks = (Steps,)
 
 
-class Leaving(SequentialTaskSet):
-    tasks = [lambda self: self.client.get("/step"), lambda self: print(self.parent) or self.interrupt()]  # noqa: RUF012
-
-
-class LeavesLoudly(FastHttpUser):
-    wait_time = constant(60)
-    tasks = (Leaving,)
-
-
-class StepsWithoutToken(SequentialTaskSet):
-    tokens = itertools.chain(["first"], itertools.repeat(None))
+class StepsThatNeverHaveAToken(SequentialTaskSet):
+    token = None
     tasks = [  # noqa: RUF012
         lambda self: self.client.get("/step"),
-        lambda self: self.client.get("/private") if next(self.tokens) else self.interrupt(),
+        lambda self: self.client.get("/private") if self.token else self.interrupt(),
     ]
-
-
-class LeavesEarly(FastHttpUser):
-    wait_time = constant(60)
-    tasks = (StepsWithoutToken,)
-
-
-class StepsThatNeverHaveAToken(StepsWithoutToken):
-    tokens = itertools.repeat(None)
 
 
 class NeverLoggedIn(FastHttpUser):

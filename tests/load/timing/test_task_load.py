@@ -13,10 +13,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
-from swarmproof.judge.checks.performance.undelivered import empty_arrivals
-from swarmproof.judge.kinds import EMPTY_ARRIVALS
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
-from swarmproof.records.run.run_info import read_run_info
+from swarmproof.records.service.task_times import split_operation
 from tests.ground_truth.expected import check_named
 from tests.load.timing.test_open_load import load_of
 from tests.load.timing.test_rate_shape import answers, finished
@@ -117,39 +115,22 @@ def test_too_few_users_drop_starts(server: Server, monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.extended
 def test_nested_task_sets_take_one_start_for_each_task(server: Server) -> None:
-    result = server.load("Nested", "--rate", "40 for 1s then 0", *LOOSE, users=1)
+    result = server.load("Nested", "--rate", "30 for 1s then 0", *LOOSE, users=1)
     assert result.exit_code == 0, result.log
     assert [len(server.times(path)) for path in ("/step", "/enter", "/inner", "/entered")] == [10] * 4
-    assert (counts(result), load_of(result.run)["tasks_without_request"]) == ((40, 0, 0), 10)
+    assert (counts(result), load_of(result.run)["tasks_without_request"]) == ((30, 0, 0), 0)
 
 
 @pytest.mark.extended
-def test_a_lambda_that_leaves_instead_of_sending_is_missing_load(server: Server) -> None:
-    result = server.load("LeavesEarly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
-    assert [len(server.times(path)) for path in ("/step", "/private")] == [20, 1]
-    assert result.exit_code == 2, result.log
-    assert [found[:3] for found in empty_arrivals(LatencyStore.load(result.run), read_run_info(result.run))] == [
-        ("LeavesEarly", 19, 40)
-    ]
-    assert EMPTY_ARRIVALS in {one["kind"] for one in result.run.read_json("verdict.json")["observations"]}
-
-
-@pytest.mark.extended
-def test_a_lambda_that_always_leaves_is_no_missing_load(server: Server) -> None:
-    result = server.load("LeavesLoudly", "--rate", "40 for 1s then 0", *LOOSE, users=1)
-    assert (result.exit_code, len(server.times("/step"))) == (0, 20), result.log
-
-
-@pytest.mark.extended
-def test_a_lambda_that_never_sends_is_named_and_meets_no_limit_on_its_request(server: Server) -> None:
+def test_a_step_that_leaves_instead_of_sending_is_named_and_meets_no_limit_on_its_request(server: Server) -> None:
     limits = ("--threshold", "count{/step} > 0", "--threshold", "count{/private} > 0")
     result = server.load("NeverLoggedIn", "--rate", "40 for 1s then 0", *limits, users=1)
-    assert [len(server.times(path)) for path in ("/step", "/private")] == [20, 0]
+    assert [len(server.times(path)) for path in ("/step", "/private")] == [40, 0]
     assert result.exit_code == EXIT_THRESHOLD, result.log
     verdict = result.run.read_json("verdict.json")
     assert [row["holds"] for row in check_named(verdict, "thresholds")["evidence"]["results"]] == [True, False]
-    (silent,) = LatencyStore.load(result.run).evidence.load.classes["NeverLoggedIn"].empty_interrupts
-    assert any(silent in line for line in verdict["not_checked"])
+    ((_, operation),) = +LatencyStore.load(result.run).passed_on_runs
+    assert any(split_operation(operation)[1] in line for line in verdict["not_checked"])
 
 
 @pytest.mark.extended

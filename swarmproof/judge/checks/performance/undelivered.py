@@ -153,6 +153,12 @@ def empty_arrivals(store: LatencyStore, info: RunInfo, stage: Stretch | None = N
             yield from (row for row in rows if row.empty)
 
 
+def empty_arrivals_for(store: LatencyStore, info: RunInfo, limit: Limit) -> list[EmptyArrivals]:
+    """Return those that concern one limit."""
+    found = empty_arrivals(store, info, limit.stage.seconds if limit.stage else None)
+    return [one for one in found if one.concerns(store, limit)]
+
+
 def _arrivals_of(
     store: LatencyStore, info: RunInfo, group: LoadGroup, name: str, stage: Stretch | None
 ) -> EmptyArrivals:
@@ -164,8 +170,7 @@ def _arrivals_of(
     arrivals, empty = sum(measured.restricted_to(sources, of=runs).outcomes(*_period(stage))), Counter[str]()
     for source in sources if is_missing else ():
         arrivals += (empty_runs := _empty_runs(measured, source, stage))
-        if not store.evidence.load.classes[name].only_interrupts(task := split_operation(source[1])[1]):
-            empty[task] += empty_runs
+        empty[split_operation(source[1])[1]] += empty_runs
     tasks = [task for task, count in empty.most_common() if task and count]
     # The check `load` judges those for which a queue had no row.
     account = store.evidence.load.classes.get(name) or ClassAccount()
@@ -175,7 +180,7 @@ def _arrivals_of(
 
 def _empty_runs(store: LatencyStore, source: Source, stage: Stretch | None) -> int:
     if stage is None or not store.empty_task_runs[source]:
-        return store.empty_task_runs[source]
+        return store.empty_task_runs[source] - store.passed_on_runs[source]
     outcomes = store.restricted_to([source], of=store.task_runs).outcomes(None, *stage)
     return max(_total(store.ended_task_runs[source], stage) - outcomes[OK] - outcomes[FAILED], 0)
 

@@ -15,7 +15,13 @@ from locust.exception import InterruptTaskSet, StopTest, StopUser
 
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.task_lists import task_name, whole_tasks
-from swarmproof.load.locust_adapter.task_starts import lateness_ns, task_goes_on
+from swarmproof.load.locust_adapter.task_starts import (
+    can_pass_on,
+    has_left_task_set,
+    lateness_ns,
+    task_goes_on,
+    unused_arrival,
+)
 from swarmproof.load.locust_adapter.users import STOPPING, enclosing_sets
 from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.service.task_runs import WholeRun
@@ -48,15 +54,28 @@ def run_task_set(run: Callable[[Any], None], parent: Any, task_set: type, life: 
         error = raised
         raise
     finally:
+        # An `interrupt()` in a task is the cause of the error. One in `on_start` is only its context.
+        if error is not None and has_left_task_set(error) and error.__cause__ is None:
+            _count_lost_arrival(task_set, life, lane)
         if lane.sequence is not None:
             # No function's run has noted an exception of the task set's `on_start` or `on_stop`.
             lane.sequence.has_failed |= isinstance(error, Exception) and not isinstance(error, ENDINGS)
             lane.sequence.lacks_row = exception_state(error).has_ended_queue_wait
+            if has_left_task_set(error) and not (is_step and task_goes_on(parent)):
+                lane.sequence.passes_on = can_pass_on()
             if is_step:
                 end_step(parent, life, lane, error)
             else:
                 _end_pass(life, lane, is_cut_off(error, parent.user))
         del error  # its traceback refers to this frame
+
+
+@bookkeeping
+def _count_lost_arrival(task_set: type, life: UserLife, lane: Lane) -> None:
+    """A task set was left before its first task. If that has cost an arrival, it is a run that sent nothing."""
+    if unused_arrival() and not can_pass_on():
+        name = task_name(task_set)
+        life.task_runs[(TaskScope.STEP, name) if lane.sequence else name].add_whole(TaskEnd.SENT_NOTHING, None)
 
 
 @bookkeeping
@@ -104,6 +123,8 @@ def _record(run: WholeRun, life: UserLife, key: tuple[TaskScope, str], was_cut_o
         end = TaskEnd.CUT_OFF
     elif service.served_ns is run.served_ns and service.tried_ns is run.tried_ns:
         end = TaskEnd.SENT_NOTHING
+        if run.passes_on:
+            life.task_runs[key].count_passed_on()
     else:
         end = TaskEnd.COMPLETED
         if key[0] is TaskScope.SEQUENCE:  # a visit has the name of its task

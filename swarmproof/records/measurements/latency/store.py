@@ -62,7 +62,9 @@ class LatencyStore(LatencyFigures):
         #: For the sources of `task_runs`: those of which some runs were not timed, and the runs that sent nothing.
         self.sampled_tasks: set[Source] = set()
         self.empty_task_runs: Counter[Source] = Counter()
-        #: For the same sources, by second: the runs that came to their end, also those that failed or sent nothing.
+        #: Those of the latter that passed their arrival on.
+        self.passed_on_runs: Counter[Source] = Counter()
+        #: For the same sources, by second: the other runs that came to their end, even if they failed or sent nothing.
         self.ended_task_runs: defaultdict[Source, Counter[int]] = defaultdict(Counter)
         self._viewed: LatencyStore | None = None
         self._with_warm_up: weakref.ref[LatencyStore] | None = None
@@ -169,7 +171,8 @@ class LatencyStore(LatencyFigures):
             waits = Histogram.unpack(task.waits)
             runs._add_waits(task.operation, task.second, waits, waits, task.sender)
         self.empty_task_runs[task.sender, task.operation] += ends.sent_nothing
-        self.ended_task_runs[task.sender, task.operation][task.second] += sum(ends) - ends.cut_off
+        self.passed_on_runs[task.sender, task.operation] += task.passed_on
+        self.ended_task_runs[task.sender, task.operation][task.second] += sum(ends) - ends.cut_off - task.passed_on
         if task.is_sampled:
             self.sampled_tasks.add((task.sender, task.operation))
 
