@@ -28,6 +28,7 @@ or the load did not reach its stage.
 
 The generator's delays only keep a limit from aborting the run, and the live page shows no figure then.
 In [`capacity`](../guides/capacity.md), waits and calls that left no sample fail the step.
+Other doubts, also `hung-tasks`, leave it undecided.
 
 ## Comparisons
 

@@ -56,6 +56,7 @@ def capacity(
     plan: Annotated[str, typer.Argument(help="A TOML file, a built-in plan, or a locustfile with --host.")],
     *,
     thresholds: Thresholds = None,
+    tolerate: Tolerate = None,
     host: Host = None,
     max_rate: Annotated[
         str | None, typer.Option(metavar="RATE", help="Never offer more than this, such as 500/s.")
@@ -100,7 +101,13 @@ def capacity(
     """
     settings = _settings(out, budget, max_disk, markdown, as_json=as_json, quiet=quiet)
     given = Overrides(
-        workers=workers, kubernetes=kubernetes, seed=seed, options=options, host=host, private_logs=private_logs
+        workers=workers,
+        kubernetes=kubernetes,
+        seed=seed,
+        tolerate=tolerate,
+        options=options,
+        host=host,
+        private_logs=private_logs,
     )
     base = BasePlan.open(plan, given)
     wishes = Wishes(thresholds or [], faults or [], by, arrivals, max_rate, max_users, warm_up, hold)

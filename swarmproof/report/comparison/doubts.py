@@ -17,6 +17,7 @@ from swarmproof.judge.checks.performance.doubts import (
 )
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.evidence import WHY_MISSING, missing_values
+from swarmproof.judge.checks.performance.undelivered import empty_arrivals_for
 from swarmproof.judge.kinds import FAILED_REQUESTS
 from swarmproof.judge.limit_language.limit_names import find_metric, find_request, hanging_blocks_text, names_of_load
 from swarmproof.judge.limit_language.statistics import FAIL_RATIO
@@ -33,7 +34,7 @@ from swarmproof.report.comparison.figures import counted_outcomes
 from swarmproof.report.comparison.selected_runs import Selected, as_limit, has_doubtful_samples, selected
 from swarmproof.report.comparison.stalled_runs import LATENESS_ERROR, figure_without_stalls, lateness_in
 from swarmproof.report.comparison.variation import SURE_Z
-from swarmproof.report.comparison.waiting_runs import open_waits_text
+from swarmproof.report.comparison.waiting_runs import folded_names_text, open_waits_text, untimed_calls_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.numbers import some
 
@@ -47,6 +48,8 @@ class _TwoRuns(OfTwoRuns):
     runs: Selected
     #: Returns the outcome of the limit in runs that have only its samples.
     judge: Callable[[Selected], Outcome]
+    #: The figure of the base, if the limit has one.
+    baseline: float | None
 
     @property
     def name(self) -> str | None:
@@ -58,6 +61,14 @@ class _TwoRuns(OfTwoRuns):
         other = self.judge(selected(*self.runs, with_doubtful=True))
         is_same = other.outcome == (KEPT if self.outcome is Standing.MET else FAILED)
         return "" if is_same else "samples that may or may not belong to it could change the outcome"
+
+    def why_tasks_matter(self) -> str:
+        change, _, run = self.runs
+        allowed = replace(as_limit(change), value=change.limit(self.baseline or 0.0))
+        empty = empty_arrivals_for(run.latency, run.info, allowed)
+        reading = OfLoad(self.outcome, self.measured, allowed, run, empty=empty)
+        why = decide(reading, Caller.COMPARE, Cause.WAITS | Cause.LOAD).why
+        return f"in the run, {why.sentence}" if why else ""
 
     def why_run_is_unproven(self) -> str:
         """A plain load test has no verdict, and needs none."""
@@ -120,6 +131,10 @@ class _TwoFigures(OfTwoFigures):
         change, base, run = self.runs
         return "" if self.baseline is None else open_waits_text(change, self.baseline, base, run)
 
+    def why_untimed_calls_matter(self) -> str:
+        change, base, run = self.runs
+        return "" if self.baseline is None else untimed_calls_text(change, self.baseline, base, run)
+
 
 @dataclass(frozen=True)
 class ComparedEach(_TwoRuns):
@@ -127,6 +142,7 @@ class ComparedEach(_TwoRuns):
 
     runs: Selected
     judge: Callable[[Selected], Outcome]
+    baseline: float | None = None
 
     def why_doubtful_samples_matter(self) -> str:
         return super().why_doubtful_samples_matter() if self.outcome is Standing.MET else ""
@@ -154,12 +170,6 @@ class ComparedLimit(_TwoRuns, _TwoFigures, OfComparedLimit):
             return f"it leaves out {some(failed, 'block')} that failed"
         return _why_streams_were_cut(self.runs, (before, after), change.limit(baseline))
 
-    def why_tasks_matter(self) -> str:
-        change, _, run = self.runs
-        allowed = replace(as_limit(change), value=change.limit(self.baseline or 0.0))
-        why = decide(OfLoad(self.outcome, self.measured, allowed, run), Caller.COMPARE, Cause.WAITS).why
-        return f"in the run, {why.sentence}" if why else ""
-
     def why_refused_calls_matter(self) -> str:
         change, base, run = selected(*self.runs)
         return _why_calls_are_missing(change, base.latency, run.latency)
@@ -176,6 +186,10 @@ class ComparedName(_TwoFigures, OfComparedName):
     baseline: float | None
     request: str
     is_limited: bool
+
+    def why_folded_names_matter(self) -> str:
+        change, _, run = self.runs
+        return folded_names_text(change, self.baseline or 0.0, self.request, run)
 
     def why_chance_matters(self) -> str:
         is_excused_as_noise = self.runs.change.exceeded(self.baseline or 0.0, self.measured or 0.0)

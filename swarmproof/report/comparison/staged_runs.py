@@ -5,14 +5,16 @@ from dataclasses import replace
 
 from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
-from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLimit, OfLoad, OfSamples, decide
+from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfLimit, OfLoad, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.measuring import Samples
+from swarmproof.judge.checks.performance.undelivered import empty_arrivals_for
 from swarmproof.judge.limit_language.limits import Limit, Result
 from swarmproof.judge.limit_language.selectors import is_each, limit_on, store_for
 from swarmproof.judge.limit_language.stages import locate, staged_selector
 from swarmproof.report.comparison.change import KEPT, UNKNOWN, Change, GateError, Outcome
 from swarmproof.report.comparison.selected_runs import Selected, as_limit
+from swarmproof.report.comparison.waiting_runs import as_threshold
 from swarmproof.report.contents import Contents
 
 
@@ -65,7 +67,8 @@ def why_stage_is_unproven(change: Change, found: Outcome, run: Contents) -> str:
         figures = [(limit_on(run.latency, limit, one.name), one.base) for one in found.names if one.outcome == KEPT]
     allowed = (replace(one, sign="<=", value=change.limit(base)) for one, base in figures if base is not None)
     doubts = (_why_unproven(one, run) for one in allowed)
-    spared = decide(OfLoad(Standing.MET, found.run, limit, run), Caller.COMPARE, Cause.STAGE)
+    load = OfLoad(Standing.MET, found.run, limit, run, empty=empty_arrivals_for(run.latency, run.info, limit))
+    spared = decide(load, Caller.COMPARE, Cause.STAGE | Cause.LOAD)
     why = spared.why or next(filter(None, doubts), None)
     return f"in the run, {why.sentence}" if why else ""
 
@@ -75,5 +78,5 @@ def _why_unproven(limit: Limit, run: Contents) -> Message | None:
     store = store_for(run.latency, limit.operation)
     timed = replace(limit, unit="s") if limit.statistic.can_be_time else limit
     samples = Samples.of(store, timed, [limit.stage.seconds], store.span())
-    why = samples and decide(OfSamples(Standing.MET, None, samples.limit, run, samples), Caller.COMPARE).why
+    why = samples and as_threshold(samples, run, ~Cause(0)).why
     return why or decide(OfLoad(Standing.MET, None, limit, run), Caller.COMPARE, Cause.WAITS).why

@@ -1,17 +1,19 @@
-"""Decides whether users that were still waiting for a reply or a push can have hidden a regression."""
+"""Asks for the doubts that a threshold at the allowed figure would have, and whether the base shares them."""
 
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.message import Message
 from swarmproof.core.units import US_PER_S
-from swarmproof.judge.checks.performance.doubts import Caller, OfSamples, decide
+from swarmproof.judge.checks.performance.doubts import Caller, Cause, Decision, OfNames, OfSamples, decide
 from swarmproof.judge.checks.performance.doubts import Outcome as Standing
 from swarmproof.judge.checks.performance.doubts.hung_requests import indeterminate_in
 from swarmproof.judge.checks.performance.evidence import unanswered_of
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.checks.performance.open_waits import open_wait_s
-from swarmproof.judge.limit_language.limits import Limit
+from swarmproof.judge.limit_language.limits import Limit, Result, stored_limits
 from swarmproof.judge.limit_language.selectors import store_for
+from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
 from swarmproof.records.measurements.stream_waits import lower_bound_s
 from swarmproof.report.comparison.change import Change
 from swarmproof.report.comparison.figures import whole_samples
@@ -23,28 +25,75 @@ _ALIKE: Final = 2
 
 
 def open_waits_text(change: Change, base_s: float, base: Contents, run: Contents) -> str:
-    """Return why a limit on a time or on failures that has passed is unknown, as the same threshold would be."""
-    if not (change.above and (change.statistic.can_be_time or change.statistic.counts_failures)):
-        return ""
-    allowed, unit = change.limit(base_s), "s" if change.statistic.can_be_time else None
+    """Return why waits leave a limit on a time or on failures unknown that has passed."""
     # Unlike a threshold, a compared figure without a name includes the intervals between pushes.
     intervals = [] if change.operation else sorted(run.latency.evidence.intervals & set(run.latency.request_rows()))
-    limits = (
-        Limit(change.text, "", change.metric, name, None, None, "<=", allowed, unit, aborts=False)
-        for name in (change.operation, *intervals)
-    )
-    return next(filter(None, (_why_unknown(limit, base, run) for limit in limits)), "")
+    limits = (_threshold(change, base_s, name) for name in (change.operation, *intervals))
+    return next(filter(None, (_why_waits_matter(limit, base, run) for limit in limits if limit)), "")
 
 
-def _why_unknown(limit: Limit, base: Contents, run: Contents) -> str:
-    before, after = _samples_of(base, limit), _samples_of(run, limit)
-    if before and after and limit.statistic.counts_failures:  # it may have as many indeterminate requests as the base
+def untimed_calls_text(change: Change, base_s: float, base: Contents, run: Contents) -> str:
+    """Return why calls without a time leave such a limit unknown. Runs that both time no reply are comparable."""
+    if not ((limit := _threshold(change, base_s, change.operation)) and (after := _samples_of(run, limit))):
+        return ""
+    why = as_threshold(after, run, Cause.UNRECORDED).why
+    if not why and (why := as_threshold(after, run, Cause.SAMPLES).why):
+        before = _samples_of(base, limit)
+        why = None if before and as_threshold(before, base, Cause.SAMPLES).why else why
+    return f"in the run, {why.sentence}" if why else ""
+
+
+def folded_names_text(change: Change, base_s: float, name: str, run: Contents) -> str:
+    """Return why such a limit is unknown if `name` is the row of many names."""
+
+    def result_of(limit: Limit) -> Result:
+        figure = samples.figure() if (samples := _samples_of(run, limit)) else None
+        return Result(figure, figure is not None and limit.holds(figure), Message(limit.left))
+
+    if not (limit := _threshold(change, base_s, change.operation)):
+        return ""
+    why = decide(OfNames(Standing.MET, None, {name: limit}, result_of), Caller.COMPARE).why
+    return why.sentence if why else ""
+
+
+def as_threshold(samples: Samples, contents: Contents, causes: Cause) -> Decision:
+    """Decide on samples that keep their limit, with the faults and thresholds of their run."""
+    others = [limit for limit in stored_limits(contents.info.all_thresholds) if isinstance(limit, Limit)]
+    reading = OfSamples(Standing.MET, None, samples.limit, contents, samples, faults=contents.faults, others=others)
+    return decide(reading, Caller.COMPARE, causes)
+
+
+def _threshold(change: Change, base_s: float, name: str | None) -> Limit | None:
+    """Return the threshold at the allowed figure; None unless that is an upper limit on a time or on failures."""
+    if not (change.above and (change.statistic.can_be_time or change.statistic.counts_failures)):
+        return None
+    unit = "s" if change.statistic.can_be_time else None
+    return Limit(change.text, "", change.metric, name, None, None, "<=", change.limit(base_s), unit, aborts=False)
+
+
+def _why_waits_matter(limit: Limit, base: Contents, run: Contents) -> str:
+    if not (after := _samples_of(run, limit)):
+        return ""
+    before = _samples_of(base, limit)
+    if before and limit.statistic.counts_failures:  # it may have as many indeterminate requests as the base
         usual = before.total_of(indeterminate_in(before)) / max(sum(before.outcomes), 1)
         after = replace(after, limit=replace(after.limit, value=limit.value + usual))
-    if not (after and (why := decide(OfSamples(Standing.MET, None, after.limit, run, after), Caller.COMPARE).why)):
+    decision = as_threshold(after, run, Cause.WAITS)
+    if not (decision.doubt and decision.why):
         return ""
-    is_as_in_base = limit.bounds_waits and before and _waited_s(after, run) <= _ALIKE * _waited_s(before, base)
-    return "" if is_as_in_base else f"in the run, {why.sentence}"
+    waited = _long_waits_per_s if decision.doubt.name == "long-waits" else _waited_s
+    is_as_in_base = limit.bounds_waits and before and waited(after, run) <= _ALIKE * waited(before, base)
+    return "" if is_as_in_base else f"in the run, {decision.why.sentence}"
+
+
+def _long_waits_per_s(samples: Samples, contents: Contents) -> float:
+    """Return how many users were, on average, in a wait of over a second that exceeded the limit."""
+    least_s = max(samples.limit.value, BLOCKED_AFTER_S)
+    if samples.info:
+        waited_s = samples.values.complete.above(least_s).sum
+    else:
+        waited_s = samples.times.above(least_s * US_PER_S).sum_us / US_PER_S
+    return waited_s / max(contents.latency.span().length_s, 1)
 
 
 def _waited_s(samples: Samples, contents: Contents) -> float:

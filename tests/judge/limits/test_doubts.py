@@ -13,6 +13,8 @@ from swarmproof.judge.checks.performance.doubts import (
     Caller,
     Cause,
     OfLimit,
+    OfLoad,
+    OfNames,
     OfSamples,
     Outcome,
     RunSoFar,
@@ -24,6 +26,7 @@ from swarmproof.judge.checks.performance.doubts.row import Doubt
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limits import parse
 from swarmproof.records.run.run_info import RunInfo
+from swarmproof.running.search.capacity.doubts import FAILING, UNDECIDED
 from tests.judge.limits.load import LENGTH_S, START_S, Load
 
 FINDER = re.compile(r"\bwhy_\w+_(?:may_\w+|matters?)\b")
@@ -67,8 +70,8 @@ def test_each_row_has_its_own_name_a_caller_and_a_reason_for_each_omission():
 
 def test_capacity_asks_about_every_row_that_names_it():
     asked = {
-        OfSamples: Cause.SAMPLES | Cause.GENERATOR | Cause.REDIRECTS | Cause.WAITS | Cause.UNRECORDED,
-        OfLimit: ~Cause(0),
+        OfSamples: FAILING | UNDECIDED | Cause.GENERATOR,
+        **dict.fromkeys((OfLimit, OfLoad, OfNames), ~Cause(0)),
     }
     rows = (doubt for doubt in table.DOUBTS if Caller.CAPACITY in doubt.callers)
     assert [doubt.name for doubt in rows if doubt.cause not in asked.get(doubt.needs, Cause(0))] == []

@@ -9,7 +9,6 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limit_names import is_only_of_listeners
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import expanded
@@ -96,7 +95,7 @@ def _needed(limit: Limit) -> int:
 
 def _counts(window: Window, limit: Limit) -> tuple[int, int]:
     """Count the samples of a limit, and those of them that failed or are beyond it."""
-    samples = Samples.of(window.store, limit, [(window.start, window.until)], window.store.span())
+    samples = window.samples(limit)
     if samples is None:
         return 0, 0
     if not samples.info:

@@ -74,7 +74,7 @@ class Step:
     estimate: float | None = None
     ceiling: float = math.inf
     growth: float = GROWTH
-    #: Even its quickest reply broke a threshold.
+    #: Whether a lower load is of no use: even its quickest reply broke a threshold, or its tasks sent nothing.
     is_hopeless: bool = False
     #: Whether a stall or the lateness of the generator could explain all its breaches.
     has_stalled: bool = False
@@ -149,17 +149,24 @@ def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step])
     step.breaches = list(counted or limits.unproven())
     unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
     step.doubt = next(unfit, step.doubt) or limits.why_undecided(step.breaches)
+    step.is_hopeless |= not step.breaches and bool(limits.empty)
     _read_generator(step, contents, window, skipped_s)
     _read_verdict(step, contents)
     _read_feeds(step, goal, contents)
     _read_delays(step, limits, counted)
-    if step.breaches == counted and not step.doubt:  # a hang, a crash or a wrong reply needs no further requests
-        step.size = sample_size(window, goal, counted)
+    if not step.doubt and (step.breaches == counted or _are_shares(step.breaches, goal)):
+        step.size = sample_size(window, goal, step.breaches)  # a crash or a wrong reply needs no further requests
     step.estimate = _estimate(step, goal)
     if step.outcome == "failed" and step.breaches[0].limit not in (_CORRECTNESS, _CRASH, _EXIT_CODE):
         usual_p99_s = min((one.p99_s for one in earlier if one.passed and one.p99_s is not None), default=None)
         step.waiting = waiting_in(contents, window, goal, usual_p99_s)
     return step
+
+
+def _are_shares(breaches: Sequence[Breach], goal: Goal) -> bool:
+    """Whether all are of limits on failures. One request that hung is as little evidence as one that failed."""
+    ratios = {name_of(limit) for limit in (*goal.limits, goal.failure_limit) if limit.statistic.is_ratio}
+    return all(breach.limit in ratios for breach in breaches)
 
 
 def _read_figures(step: Step, goal: Goal, window: Window, earlier: Sequence[Step]) -> None:

@@ -5,7 +5,6 @@ from typing import Final
 
 from swarmproof.core.units import NS_PER_S, US_PER_S
 from swarmproof.hops.waiting import Question, Waiting
-from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.waiting import load_period, time_and_share, waiting_or_problem, waiting_with_state
 from swarmproof.running.search.capacity.goal import Goal
@@ -31,11 +30,10 @@ def waiting_in(contents: Contents, window: Window, goal: Goal, usual_p99_s: floa
 
 
 def _missed_time_limit(window: Window, goal: Goal) -> tuple[float, float] | None:
-    store, seconds = window.store, (window.start, window.until)
     missed = (one for limit in goal.latency_limits for one, value in window.figures(limit) if not one.holds(value))
     for limit in missed:
-        if samples := Samples.of(store, limit, [seconds], store.span()):
-            return time_and_share(store, limit, samples, [seconds])
+        if samples := window.samples(limit):
+            return time_and_share(window.store, limit, samples, [(window.start, window.until)])
     return None
 
 

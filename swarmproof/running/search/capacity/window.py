@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from swarmproof.judge.checks.performance.measuring import measure, why_inapplicable
+from swarmproof.judge.checks.performance.measuring import Samples, measure, why_inapplicable
 from swarmproof.judge.limit_language.limit_names import find_request, is_only_of_listeners
 from swarmproof.judge.limit_language.limits import Limit
 from swarmproof.judge.limit_language.selectors import expanded, selection_of, store_for
@@ -125,11 +125,14 @@ class Window:
         times = self.times(kind)
         return times.sum_us / times.total / 1e6 if times.total else 0.0
 
+    def samples(self, limit: Limit) -> Samples | None:
+        return Samples.of(self.store, limit, [(self.start, self.until)], self.store.span())
+
     def measure(self, limit: Limit) -> float | None:
         if is_only_of_listeners(self.store, limit.operation):
             seconds = (named := store_for(self.store, limit.operation)).seconds()
             return measure(named, limit, [(seconds[0], seconds[-1] + 1)])
-        return measure(self.store, limit, [(self.start, self.until)], self.store.span())
+        return samples.figure() if (samples := self.samples(limit)) else None
 
     def figures(self, limit: Limit) -> list[tuple[Limit, float]]:
         """Return the limit with its figure, if it has one. For `*`, return those of each name, the worst first."""
@@ -166,6 +169,13 @@ class Window:
             yield Breach(SHORTFALL, "only 0 requests a second succeeded")
         elif delivered * (self.end - self.start) < expected - spread:
             yield Breach(SHORTFALL, f"only {delivered:.4g} {goal.unit} a second {goal.outcome}")
+
+    def limits_failed_requests(self, goal: Goal) -> bool:
+        """Whether a limit replaces the default on failures for any request. That of a task or a group does not."""
+        limits = self._failure_limits(goal)
+        of_names = (own for name, own in limits.by_name.items() if name)
+        found = itertools.chain(limits.general, *of_names, *limits.by_class.values(), *limits.by_source.values())
+        return any(limit.statistic.counts_failures for limit in found)
 
     def _failures_by_limit(self, goal: Goal) -> tuple[list[Breach], int]:
         """Check the names and classes that have a limit on failures, and the remaining requests together.

@@ -206,6 +206,9 @@ class OfTwoRuns(Reading, ABC):
     def why_doubtful_samples_matter(self) -> str: ...
 
     @abstractmethod
+    def why_tasks_matter(self) -> str: ...
+
+    @abstractmethod
     def why_run_is_unproven(self) -> str: ...
 
     @property
@@ -232,15 +235,15 @@ class OfTwoFigures(Reading, ABC):
     @abstractmethod
     def why_open_waits_matter(self) -> str: ...
 
+    @abstractmethod
+    def why_untimed_calls_matter(self) -> str: ...
+
 
 class OfComparedLimit(OfTwoRuns, OfTwoFigures):
     """A limit without `*`."""
 
     @abstractmethod
     def why_missing_values_matter(self) -> str: ...
-
-    @abstractmethod
-    def why_tasks_matter(self) -> str: ...
 
     @abstractmethod
     def why_refused_calls_matter(self) -> str: ...
@@ -251,6 +254,9 @@ class OfComparedLimit(OfTwoRuns, OfTwoFigures):
 
 class OfComparedName(OfTwoFigures):
     """One name of a limit with `*`. If it is too rare to compare, it is UNMEASURED."""
+
+    @abstractmethod
+    def why_folded_names_matter(self) -> str: ...
 
     @abstractmethod
     def why_chance_matters(self) -> str: ...

@@ -76,8 +76,6 @@ _WHILE_RUNNING: Final = {
 }
 _NO_STAGES: Final = {Caller.CAPACITY: "a search has no limits on a stage"}
 _OWN_ROW: Final = {Caller.COMPARE: "a comparison has its own version, below"}
-_UNCHECKED_IN_STEPS: Final = {Caller.CAPACITY: "a step is not checked for it"}
-_UNCHECKED_IN_COMPARE: Final = {Caller.COMPARE: "a comparison is not checked for it"}
 _NO_RECOVERY: Final = {
     Caller.ABORT: "a limit on `recovery` cannot abort",
     Caller.LIVE: "`recovery` is known only at the end",
@@ -98,7 +96,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "no-reply-timed", Cause.SAMPLES, _MET | _UNMEASURED, OfSamples,
         lambda on: why_no_reply_was_timed(on.samples),
         "A time limit has no name, and the tasks [only sent or listened](thresholds.md#what-is-counted).",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_STEPS | _UNCHECKED_IN_COMPARE, voids_figure=True,
+        omitted=_WHILE_RUNNING, voids_figure=True,
     ),
     Doubt(
         "shared-second", Cause.SAMPLES, _MET | _MISSED | _UNMEASURED, OfSamples,
@@ -184,7 +182,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "hanging-blocks", Cause.UNRECORDED, _MET, OfSamples,
         lambda on: why_hanging_blocks_may_miss(on.samples),
         "A group's `fail_ratio` would be missed if its hanging blocks had failed.",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_STEPS | _OWN_ROW,
+        omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
         "missing-values", Cause.UNRECORDED, _MET, OfSamples,
@@ -196,14 +194,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "raised-calls", Cause.UNRECORDED, _MET, OfSamples,
         lambda on: why_raised_calls_may_miss(on.samples),
         "Calls [raised an exception](../guides/locustfiles.md#exceptions) without being reported, so their names and "
-        "times are unknown. `capacity` asks this only of time limits.",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_COMPARE,
+        "times are unknown.",
+        omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "refused-calls", Cause.UNRECORDED, _MET, OfSamples,
         lambda on: why_refused_calls_may_miss(on.samples),
-        "Calls that a circuit breaker refused could have missed an upper limit. `capacity` asks this only of time "
-        "limits.",
+        "Calls that a circuit breaker refused could have missed an upper limit.",
         omitted=_WHILE_RUNNING | _OWN_ROW,
     ),
     Doubt(
@@ -216,7 +213,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "long-waits", Cause.WAITS, _MET, OfSamples, why_long_waits_may_miss,
         "The users spent more of their time in [a few long waits](thresholds.md#long-waits) than the percentile leaves "
         "out.",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_COMPARE,
+        omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "missing-unit", Cause.NAME, _MET, OfSamples,
@@ -235,7 +232,7 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         lambda on: why_folded_names_may_miss(on.limits, on.result_of),
         "[`--max-names`](limits.md#request-names) has put several names of `{*}` in one row, and not every request in "
         "it keeps the limit.",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_STEPS | _UNCHECKED_IN_COMPARE,
+        omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "hidden-name", Cause.NAME, _MET, OfLimit,
@@ -261,13 +258,13 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         "empty-tasks", Cause.LOAD, _MET, OfLoad,
         lambda on: on.empty[0].why if on.empty else None,
         "Over a tenth of a rate's tasks [sent no request](thresholds.md#undelivered-load).",
-        omitted=_WHILE_RUNNING | _UNCHECKED_IN_STEPS | _UNCHECKED_IN_COMPARE,
+        omitted=_WHILE_RUNNING,
     ),
     Doubt(
         "hung-tasks", Cause.WAITS, _MET, OfLoad,
         lambda on: why_tasks_may_miss(on.store, on.run.info, on.limit),
         "Runs of the limit's task [hung](thresholds.md#undelivered-load), or none came to its end.",
-        omitted=_WHILE_RUNNING | {Caller.CAPACITY: "the run of a step has the time limits on tasks, and so this doubt"},
+        omitted=_WHILE_RUNNING,
     ),
 
     # The recovery time.
@@ -381,9 +378,9 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
-        "compared-tasks", Cause.WAITS, _MET, OfComparedLimit,
+        "compared-tasks", Cause.WAITS, _MET, OfTwoRuns,
         lambda on: on.why_tasks_matter(),
-        "The run has `hung-tasks`, for a threshold at the allowed figure.",
+        "The run has `empty-tasks`, or `hung-tasks` for a threshold at the allowed figure.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
@@ -443,7 +440,20 @@ DOUBTS: Final[tuple[Doubt[Any], ...]] = (
     Doubt(
         "compared-waits", Cause.WAITS, _MET, OfTwoFigures,
         lambda on: on.why_open_waits_matter(),
-        "The run has `unended-waits` or `ceased-pushes`, and its open waits are over twice those of the base.",
+        "The run has `hung-requests`. Or it has `unended-waits`, `ceased-pushes` or `long-waits`, and those waits are "
+        "over twice the base's.",
+        omitted=_ONLY_COMPARE,
+    ),
+    Doubt(
+        "compared-untimed-calls", Cause.UNRECORDED, _MET, OfTwoFigures,
+        lambda on: on.why_untimed_calls_matter(),
+        "The run has `raised-calls`, or it has `no-reply-timed` and the base does not.",
+        omitted=_ONLY_COMPARE,
+    ),
+    Doubt(
+        "compared-folded-names", Cause.NAME, _MET, OfComparedName,
+        lambda on: on.why_folded_names_matter(),
+        "The run has `folded-names`, for a threshold at the allowed figure.",
         omitted=_ONLY_COMPARE,
     ),
     Doubt(
