@@ -22,7 +22,7 @@ from locust.user.users import PytestUser
 from swarmproof.load.locust_adapter.patches import unwrap, wrap
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import enclosing_sets, has_steps_left, run_pytest_user
-from swarmproof.records.internal_errors import internal_errors
+from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import PoolGate, greenlet_state
 from swarmproof.records.tracking.iterations import begin_iteration
@@ -140,18 +140,21 @@ def _end_step(gate: GreenletSchedule, task_set: Any, error: BaseException | None
         gate.end_task()
 
 
+@bookkeeping
 def has_left_task_set(error: BaseException | None) -> bool:
     """Whether this is what `interrupt()` becomes in the enclosing task set."""
     is_rescheduled = isinstance(error, RescheduleTask | RescheduleTaskImmediately)
     return error is not None and is_rescheduled and isinstance(error.__context__, InterruptTaskSet)
 
 
+@bookkeeping
 def can_pass_on() -> bool:
     """Whether the current greenlet's arrival is still free for another task, if this one has only interrupted."""
     part = greenlet_state(getcurrent()).task_part
     return part is not None and part.task.user.can_pass_on()
 
 
+@bookkeeping
 def unused_arrival() -> GreenletSchedule | None:
     """Return the gate of the current greenlet's task, if that has an arrival and has sent nothing for it."""
     part = greenlet_state(getcurrent()).task_part

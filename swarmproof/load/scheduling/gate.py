@@ -11,6 +11,7 @@ from locust.exception import StopUser
 
 from swarmproof.load.locust_adapter.users import STOPPING, set_state, wait_interruptibly
 from swarmproof.load.scheduling.messages import SHARED
+from swarmproof.records.internal_errors import bookkeeping
 from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
 
 #: So many tasks in a row may pass an arrival on. If nine of ten do, that is too few for one arrival in 40,000.
@@ -121,6 +122,7 @@ class RateGate(Gate):
         is_used_up = self._passed_ns == self.started_ns and self._passes >= MAX_PASSES
         return not is_used_up and (self.tally.with_request > 0 or not self.tally.only_interrupts)
 
+    @bookkeeping
     def pass_on(self) -> bool:
         if not self.can_pass_on():
             self.tally.only_interrupts = True
