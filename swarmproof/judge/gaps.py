@@ -27,7 +27,7 @@ from swarmproof.judge.kinds import (
 )
 from swarmproof.judge.questions import MISSED, NOT_APPLICABLE
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, plural
-from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation
+from swarmproof.judge.weighing import doubt_pass, doubt_result, doubt_violation, with_reservation, with_undecided_limits
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.run.faults import InjectedStatus
 from swarmproof.records.run.observations import DAMAGED_RECORDS
@@ -92,9 +92,8 @@ def _with_incomplete_recordings(check: Assessment, case: Case) -> Assessment:
     gap = next(incomplete_recordings(case, case.latency, workers_of(case.latency, case.info.load)), None)
     if gap is None:
         return check
-    if results := check.evidence.get("results") if check.kind == THRESHOLDS else None:
-        undecided = [result | {"holds": None} if result["holds"] else result for result in results]
-        check = replace(check, evidence=check.evidence | {"results": undecided})
+    if check.kind == THRESHOLDS:
+        check = replace(check, evidence=with_undecided_limits(check.evidence, keeps_misses=True))
     return doubt_pass(check, Finding.of(gap.kind, UNKNOWN, gap.text, gap.next_step, subject=gap.subject))
 
 

@@ -140,9 +140,9 @@ class Verdict:
 
     @property
     def has_claims(self) -> bool:
-        """Whether the run has a workload, an invariant or a threshold."""
-        kinds = {check.kind for check in self.checks if check.verdict != NOT_APPLICABLE}
-        return bool(self.claimed or kinds & {INVARIANT, THRESHOLDS})
+        """Whether the run has a workload, an invariant or a threshold of its own."""
+        made = (check for check in self.checks if check.verdict != NOT_APPLICABLE and not _is_only_default(check))
+        return bool(self.claimed or {check.kind for check in made} & {INVARIANT, THRESHOLDS})
 
     @property
     def exit_code(self) -> int:
@@ -259,3 +259,7 @@ class Verdict:
             **({"taken_for": self.taken_for} if self.taken_for else {}),
             **({"amendments": self.amendments.to_json()} if self.amendments else {}),
         }
+
+
+def _is_only_default(check: Check) -> bool:
+    return check.kind == THRESHOLDS and "default" in check.evidence and not check.evidence.get("results")

@@ -92,6 +92,16 @@ def without_accusations(evidence: Mapping[str, Any]) -> dict[str, Any]:
     return kept | dict.fromkeys(_LEDGER_COUNTS | (_EDIT_COUNTS & kept.keys())) if LEDGER in kept else kept
 
 
+def with_undecided_limits(evidence: Mapping[str, Any], *, keeps_misses: bool = False) -> dict[str, Any]:
+    """Return the evidence of the check `thresholds` without the answers of its limits, including the default."""
+
+    def undecided(result: dict[str, Any]) -> dict[str, Any]:
+        return result if keeps_misses and result["holds"] is False else result | {"holds": None}
+
+    changes = {"results": list(map(undecided, evidence["results"]))} if "results" in evidence else {}
+    return {**evidence, **changes, **({"default": undecided(evidence["default"])} if "default" in evidence else {})}
+
+
 def _undecided(check: Assessment, doubt: Finding) -> Assessment:
     finding = replace(doubt, question=check.question, effect=UNKNOWN)
     return replace(check, findings=[finding], sums_up_observations=False)
@@ -100,7 +110,7 @@ def _undecided(check: Assessment, doubt: Finding) -> Assessment:
 def _unproven(check: Assessment) -> Assessment:
     evidence = without_accusations(check.evidence)
     if check.kind == THRESHOLDS:
-        evidence["results"] = [{**result, "holds": None} for result in evidence.get("results", ())]
+        evidence = with_undecided_limits(evidence)
     rulings = (replace(ruling, effect=UNKNOWN) if ruling.effect == INVALID else ruling for ruling in check.rulings)
     writes = replace(check.writes, lost=None, duplicated=0, marks=(), lacks_stored_entries=False)
     return replace(_without_example(check), evidence=evidence, writes=writes, brief="", rulings=tuple(rulings))

@@ -149,7 +149,7 @@ class _Block:
     def __init__(self, name: str) -> None:
         self._name = name
         self._lineage = tuple(lineage(getcurrent()))  # now, because a spawned greenlet may outlive its user
-        self._clock = BlockClock(lateness_ns())
+        self._clock = BlockClock(name, lateness_ns())
         self._life = life_of(getcurrent())
         self._served_ns = self._life.service.served_ns if self._life else 0
         recorder.metrics.open_blocks[self] = partial(self._record, UNFINISHED)

@@ -102,11 +102,11 @@ def _render_suite(
 
 def _with_limits(check: StoredCheck) -> list[StoredCheck]:
     """Split the check `thresholds` into one case per threshold, so that a CI server names the missed one."""
-    if check.name != "thresholds" or not check.limits.results:
+    if check.name != "thresholds" or not check.limits.with_default:
         return [check]
     limits = [
         StoredCheck(name=f"threshold {result.limit}", verdict=result.verdict, reason=result.text)
-        for result in check.limits.results
+        for result in check.limits.with_default
     ]
     if aborted := check.limits.aborted:
         limits.append(StoredCheck(name="threshold not aborted", verdict="missed", reason=aborted))

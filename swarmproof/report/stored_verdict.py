@@ -87,7 +87,7 @@ class LimitResult(JsonRecord):
     measured: float | None = None
     holds: bool | None = None
     text: str = ""
-    #: For a limit on `*`, the names that missed it.
+    #: For a limit on `*` or the default, the names that missed it.
     requests: Sequence[str] = ()
 
     @property
@@ -99,8 +99,14 @@ class LimitEvidence(JsonRecord):
     """The evidence of the check `thresholds`."""
 
     results: Sequence[LimitResult] = ()
+    #: The default limit on failures, if any request was left for it.
+    default: LimitResult | None = None
     #: The missed threshold that ended the load early.
     aborted: str = ""
+
+    @property
+    def with_default(self) -> list[LimitResult]:
+        return [*self.results, self.default] if self.default else [*self.results]
 
 
 class WritesAtRisk(JsonRecord):

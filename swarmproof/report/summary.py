@@ -291,7 +291,7 @@ class _Writer:
         return self._qualified(RECOVERY, measured or passed)
 
     def _limits(self) -> str:
-        load, text = self._contents.info.load, self._limit_results()
+        load, text = self._contents.info.load, "; ".join(filter(None, [self._limit_results(), self._default_limit()]))
         limits = stored_limits(self._contents.info.all_thresholds) if load.profile.class_groups else ()
         rates = (limit for limit in limits if isinstance(limit, Limit) and limit.statistic.is_rate)
         if any(not staged_selector(self._contents.latency, limit) for limit in rates):
@@ -302,9 +302,23 @@ class _Writer:
         of = f" of {planned_s:g} s" if planned_s else ""
         return f"{text}; the run was aborted after {self._contents.elapsed_s(load.end_ns):.0f} s{of}"
 
+    def _default_limit(self) -> str:
+        limits, problem = self._stored.check("thresholds").limits, self._problem(LIMITS)
+        if (default := limits.default) is None:
+            return ""
+        if default.holds:
+            text = f"{default.limit} was met"
+            return text if limits.results else self._qualified(LIMITS, text)
+        text = f"{default.limit} {'is undecided' if default.holds is None else 'was missed'}"
+        is_its_own = problem and all(result.holds for result in limits.results)
+        return self._because(text, problem) if problem and is_its_own else f"{text}: {default.text}"
+
     def _limit_results(self) -> str:
-        results, problem = self._stored.check("thresholds").limits.results, self._problem(LIMITS)
-        if not problem:
+        limits, problem = self._stored.check("thresholds").limits, self._problem(LIMITS)
+        results, default = limits.results, limits.default
+        if default and not results:
+            return ""
+        if not problem or (default and not default.holds and all(result.holds for result in results)):
             if not results:
                 has_none = self._stored and not (self._answers[LIMITS].findings or self._contents.info.all_thresholds)
                 return "none were set" if has_none else "not checked"

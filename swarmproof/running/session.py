@@ -120,6 +120,8 @@ class Session:
         info = RunInfo.from_json(facts) | RunInfo(origin=origin, invocation=invocation_of(request))
         if request.election_within_s is not None:
             info |= RunInfo(election_within_s=request.election_within_s)
+        elif request.launch.has_default_limit:
+            info |= RunInfo(has_default_limit=True)
         self._targets_at_start = info.targets
         write_run_info(run, info)
         if info.invocation.is_plan_stored:

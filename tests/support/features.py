@@ -16,6 +16,9 @@ FEATURES = {
     "limits on Prometheus queries": both(
         "running/prometheus/test_real_server.py::test_one_bad_instance_misses_a_limit_over_tls"
     ),
+    "the default limit on failures": both(
+        "ground_truth/unfinished/test_default_limit.py::test_failures_fail_the_run_unless_a_limit_covers_them[alone]"
+    ),
     "swarmproof try": (
         "running/rehearsal/test_try.py::test_each_task_runs_once_in_order",
         "running/rehearsal/test_try.py::test_each_mistake_is_shown_with_its_cause",

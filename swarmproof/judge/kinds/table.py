@@ -75,6 +75,7 @@ _OF_FAILURES: Final = {
     *_UNANSWERED,
     *_FAILED_PARTS,
     kinds.FAILED_REQUESTS,
+    kinds.FAILURE_LIMIT,
     kinds.UNANSWERED_REQUESTS,
     kinds.SILENCE,
     ledgers.INDETERMINATE_WRITES,
@@ -351,7 +352,7 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=("failing-workers",),
         remedy=f"{SEE_EXAMPLES}; if they are expected, add --tolerate failing-workers",
         names_subjects=True,
-        causes={kinds.FAILED_REQUESTS, kinds.STOPPED_USERS, kinds.FEWER_USERS, kinds.THRESHOLDS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT, kinds.STOPPED_USERS, kinds.FEWER_USERS, kinds.THRESHOLDS},
     ),
     kinds.FAILED_CLASS: Kind(
         TEST,
@@ -360,7 +361,7 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=(OVERLOAD,),
         remedy=SEE_REQUESTS,
         names_subjects=True,
-        causes={kinds.FAILED_REQUESTS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT},
     ),
     kinds.FAILED_NAME: Kind(
         TEST,
@@ -369,7 +370,7 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=("failures", OVERLOAD),
         remedy=f"run {TRY} to see its reply; if it is meant to fail, add --tolerate failures",
         names_subjects=True,
-        causes={kinds.FAILED_REQUESTS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT},
     ),
     kinds.STOPPED_USERS: Kind(
         TEST,
@@ -378,7 +379,7 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=("early-end",),
         remedy=f"{SEE_EXAMPLES}; if the users are meant to stop, add --tolerate early-end",
         names_subjects=True,
-        causes={kinds.FAILED_REQUESTS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT},
     ),
     kinds.NOT_HELD: Kind(
         REPLIES,
@@ -387,14 +388,20 @@ KINDS: Final[dict[str, Kind]] = {
         by_fault=True,
         tolerances=("drops", OVERLOAD),
         remedy="see the errors with --details; if they are expected, add --tolerate drops",
-        causes={"protocol", kinds.FAILED_REQUESTS},
+        causes={"protocol", kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT},
     ),
     "protocol": Kind(
         REPLIES,
         "Whether each reply matches its request",
         remedy=f"compare the wrong reply (--details) with its request in {SERVER_LOG}",
         remedy_if_unknown=SEE_REQUESTS,
-        causes={load.ABORTED_LOAD, kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
+        causes={
+            load.ABORTED_LOAD,
+            kinds.FAILED_REQUESTS,
+            kinds.FAILURE_LIMIT,
+            kinds.NOTHING_EXAMINED,
+            UNTESTED_INVARIANTS,
+        },
     ),
     load.DIFFERENT_SCRIPT: Kind(
         TEST,
@@ -417,7 +424,7 @@ KINDS: Final[dict[str, Kind]] = {
         effect=UNKNOWN,
         tolerances=("early-end",),
         remedy=f"{SEE_EXAMPLES}; if that end is intended, add --tolerate early-end",
-        causes={kinds.FAILED_REQUESTS, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT, kinds.NOTHING_EXAMINED, UNTESTED_INVARIANTS},
     ),
     services.UNREPLACED_CHILD: Kind(
         RECOVERY,
@@ -957,7 +964,7 @@ KINDS: Final[dict[str, Kind]] = {
         tolerances=(kinds.EMPTY_QUEUE_TOLERANCE,),
         remedy=f"see why too few rows were put; if that is intended, add --tolerate {kinds.EMPTY_QUEUE_TOLERANCE}",
         names_subjects=True,
-        causes={kinds.FAILED_REQUESTS},
+        causes={kinds.FAILED_REQUESTS, kinds.FAILURE_LIMIT},
     ),
     kinds.UNUSED_QUEUE: Kind(
         TEST,
@@ -1067,6 +1074,12 @@ KINDS: Final[dict[str, Kind]] = {
         "Whether the limits were met",
         remedy="see in the report's charts how that figure changed during the run",
         remedy_if_unknown="see with --details why the figure is unknown, or limit one that the report shows",
+    ),
+    kinds.FAILURE_LIMIT: Kind(
+        LIMITS,
+        "Whether under 1% of the requests failed that no limit, fault or tolerance accounts for",
+        remedy=f"{SEE_EXAMPLES}; if these failures are expected, add --tolerate failures",
+        remedy_if_unknown="see with --details why the share is unknown",
     ),
     kinds.RECOVERY_LIMIT: Kind(
         LIMITS,

@@ -50,6 +50,10 @@ DURING: Final = "during"
 AFTER: Final = "after"
 PHASES: Final = (BEFORE, DURING, AFTER)
 
+#: For the requests that no limit of the user covers, and its name in results.
+DEFAULT_LIMIT: Final = "fail_ratio < 1%"
+DEFAULT_NAME: Final = f"{DEFAULT_LIMIT} (default)"
+
 #: Histograms are kept by the second; a window of an hour is the run.
 MAX_WINDOW_S: Final = 3600
 

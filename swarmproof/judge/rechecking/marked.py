@@ -23,7 +23,7 @@ class MarkedRun(NamedTuple):
     costs: MeasuredFaults
 
     def judged(self, judge: Callable[[Case], Verdict]) -> Verdict:
-        """Return the result with the marks, which excuse nothing."""
+        """Return the result with the marks, which excuse nothing but a miss of the default limit."""
         return without_excuses(judge(self.marked), judge(self.unmarked))
 
 
@@ -40,6 +40,8 @@ def with_marks(
     salvaged, _ = open_salvaged(run)
     faults = sorted([*read_faults(salvaged), *marks], key=lambda fault: fault.requested_ns)
     costs = measure_outages(salvaged, faults, unmarked.facts, loader)
+    if unmarked.info.has_default_limit:  # nobody has declared it, and a mark says why requests failed
+        unmarked.facts = (unmarked.info | RunInfo(has_default_limit=False)).to_json()
     if not unmarked.faults_and_spikes:
         unmarked.facts = _without_phase_limits(unmarked.info).to_json()
     faults = [fault for fault in costs.faults if not fault.is_scheduled_load]

@@ -39,13 +39,14 @@ from swarmproof.records.measurements.evidence import (
     shortage_in,
 )
 from swarmproof.records.recorder import recorder
+from swarmproof.records.service.failure_places import TaskFailure
 from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.records.tracking.lineage import last_failure_ns, note_failure
 from swarmproof.records.tracking.script_objects import attribute_of, ready_ns
 from swarmproof.records.tracking.stream_life import is_counted
-from swarmproof.records.tracking.task_failures import TaskFailure, failure_behind
+from swarmproof.records.tracking.task_failures import failure_behind
 from swarmproof.records.tracking.user_life import count_raised_call, life_of
 from swarmproof.records.workloads import SPECS
 from swarmproof.targets.stores.answering import error_listeners

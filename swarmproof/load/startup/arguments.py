@@ -304,6 +304,8 @@ class _Sorter:
         if parsed.exit_code_on_error:
             values["--threshold"] = "fail_ratio<=0"
             self._answer.warnings.append("--exit-code-on-error: a failed request misses a threshold, with exit code 4")
+        elif parsed.exit_code_on_error == 0:
+            self._answer.launch["has_default_limit"] = False
         if parsed.config_users:
             self._passed += ["--config-users", *map(json.dumps, parsed.config_users)]
         words = [f"{flag}={value}" for flag, value in values.items() if value is not None]

@@ -41,6 +41,8 @@ class Launch:
     has_class_picker: bool = False
     #: Whether it is `swarmproof try`.
     is_rehearsal: bool = False
+    #: False if something else decides about failed requests: a search, or `--exit-code-on-error 0`.
+    has_default_limit: bool = True
 
     @property
     def may_omit_classes(self) -> bool:

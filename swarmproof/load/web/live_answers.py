@@ -3,6 +3,7 @@
 from typing import Final, NamedTuple
 
 from swarmproof.judge.answers import Question, Value
+from swarmproof.judge.limit_language.limits import DEFAULT_NAME
 from swarmproof.judge.verdict import INVALID, MISSED
 from swarmproof.load.web.live_run import Live
 from swarmproof.load.web.live_verdict import NO_RUN, NOT_JUDGED, Standing
@@ -50,7 +51,7 @@ def _so_far(live: Live, now: Standing) -> list[Line]:
         _answer(Question.REPLIES, Value.NO if wrong else PENDING, wrong or counts),
         _answer(Question.DATA, PENDING, "tracked writes are read back after the load"),
         _answer(Question.RECOVERY, PENDING, _faults(live)),
-        _answer(Question.LIMITS, PENDING, _limits(now)),
+        _answer(Question.LIMITS, PENDING, _limits(live, now)),
         _answer(Question.TEST, PENDING, "checked after the load"),
     ]
 
@@ -63,8 +64,10 @@ def _faults(live: Live) -> str:
     return f"{some(len(faults), 'fault')} so far; {f'active: {active}' if active else 'none is active'}"
 
 
-def _limits(now: Standing) -> str:
+def _limits(live: Live, now: Standing) -> str:
     limits = [(says, because) for name, says, because in now.checks if name == "threshold"]
     if missed := [because for says, because in limits if says == MISSED]:
         return f"{len(missed)} of {len(limits)} missed so far: {missed[0]}"
-    return f"{some(len(limits), 'limit')} set, none missed so far" if limits else "none were set"
+    if limits:
+        return f"{some(len(limits), 'limit')} set, none missed so far"
+    return f"{DEFAULT_NAME} is checked after the load" if live.info().has_default_limit else "none were set"

@@ -316,6 +316,8 @@ class RunInfo(JsonRecord):
     limits: Sequence[str] = ()
     #: Those of the plan and of `--threshold`.
     thresholds: Mapping[str, str] = EMPTY
+    #: Whether the default limit on failures applies. Releases up to 0.7.0 had none.
+    has_default_limit: bool = False
     #: The tolerances of the plan and of `--tolerate`, as written.
     tolerate: Sequence[str] = ()
     #: The labels of the plan and of `--label`.

@@ -13,9 +13,10 @@ from swarmproof.records.tracking.stream_life import last_data_ns
 class BlockClock:
     """Runs for the current greenlet, and for the work that it starts, until `close`."""
 
-    __slots__ = ("_due_ns", "_paused_ns", "_sending", "_state", "_waited_ns", "_waiting", "begin_ns")
+    __slots__ = ("_due_ns", "_paused_ns", "_sending", "_state", "_waited_ns", "_waiting", "begin_ns", "name")
 
-    def __init__(self, late_ns: int) -> None:
+    def __init__(self, name: str, late_ns: int) -> None:
+        self.name = name
         self.begin_ns = monotonic_ns()
         self._due_ns = self.begin_ns - late_ns
         self._waited_ns = self._paused_ns = 0

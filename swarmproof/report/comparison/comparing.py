@@ -104,7 +104,7 @@ def compare(a: Contents, b: Contents) -> Comparison:
         names.append(None)
     notes = [f"A: {note}" for note in a.notes] + [f"B: {note}" for note in b.notes]
     for label, contents in (("A", a), ("B", b)):
-        results = (result for check in contents.stored.checks for result in check.limits.results)
+        results = (result for check in contents.stored.checks for result in check.limits.with_default)
         notes += [f"{label} missed a threshold: {result.text}" for result in results if result.holds is False]
     if not common:
         notes.append("the runs have no operation in common, so there are no percentiles to compare")

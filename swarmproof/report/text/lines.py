@@ -76,7 +76,7 @@ def threshold_lines(check: StoredCheck) -> list[Line]:
     found = [
         ("" if result.holds else STYLE_OF_VERDICT["missed"],
          labelled("threshold", f"{_THRESHOLD[result.verdict]}  {result.text}"))
-        for result in evidence.results
+        for result in evidence.with_default
     ]  # fmt: skip
     if aborted := evidence.aborted:
         found.append((STYLE_OF_VERDICT["missed"], labelled("threshold", f"the run was aborted because {aborted}")))

@@ -210,7 +210,8 @@ class Series:
 
     def _execute(self, trial: Trial, load_s: float, request: dict[str, Any], *, may_not_start: bool = False) -> Trial:
         base, began = self.base, time.monotonic()
-        request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": base.launch}
+        launch = base.launch if self._command == "repeat" else {**base.launch, "has_default_limit": False}
+        request |= {"directory": str(trial.directory), "file": base.file and str(base.file), "launch": launch}
         request["name"] = base.name
         request["options"]["only_summary"] = True
         variables = self._variables | ({SEARCH_VARIABLE: self._command} if self._command in _WITHOUT_RACES else {})

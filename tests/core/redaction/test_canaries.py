@@ -108,6 +108,7 @@ check = "PGPASSWORD=Canary7check true"
 heal = "true -H 'X-Api-Key: Canary7heal'"
 
 [thresholds]
+fail_ratio = "< 100%"
 "p99{GET /ok?page=2&access_token=Canary7name}" = "< 60s"
 """
 PAGES = (

@@ -57,11 +57,10 @@ class Run:
         total, workers = self.users * len(set(classes) - {"WithoutUsers"}), 2 * (way == "workers")
         with serving() as server, RealRun(folder, env=env) as run:
             load = [*classes, "-r", str(total), "--stop-timeout", "20", "-H", f"http://127.0.0.1:{server.server_port}"]
-            load += ["--threshold", "max < 60s", "--tolerate", "exceptions", *options]
+            load += ["--threshold", "max < 60s", "--tolerate", "exceptions", "--exit-code-on-error=0", *options]
             if way == "run":  # with Locust's command line, it needs no run time
                 run.start(None, "--headless", "-f", SCRIPT, *load, users=total, rate=None)
             else:
-                load.append("--exit-code-on-error=0")
                 run.start(SCRIPT, *load, command="locust", users=total, rate=None, expect_workers=workers)
             for number in range(workers):
                 run.add_worker(SCRIPT, *classes, env={"ACCOUNT_UNRECORDED": "1" * (number < plain_workers)})

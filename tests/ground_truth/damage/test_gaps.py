@@ -60,7 +60,7 @@ NOT_NEEDED_BY_THE_RUN = gaps.TRAFFIC
 WITHOUT_A_PASS = {
     *("records", "claim", "harness error", "failed checker", "nothing examined", "unread data", "shared keys"),
     *("lost writes", "injected status", "unreached files", "recovery limit", "tolerated", "rejected replies"),
-    "other check",
+    *("default limit", "other check"),
 }
 
 

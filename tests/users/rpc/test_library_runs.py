@@ -86,6 +86,7 @@ def run_with_kill(service, text=None, rate=None, **load):
         "target": [{"kind": "command", "name": "app", "command": service.command("{port}")}],
         "load": {"locustfile": write_script(service, text), "host": host, "users": USERS, "spawn_rate": 100} | load,
         "fault": [{"kind": "kill", "target": "app", "after_operations": BOOKINGS, "restart_after": "0.3s"}],
+        "tolerate": ["failures"],  # a fifth of the seats are taken
     }
     with RealRun(service.directory) as run:
         run.start(plan, rate=rate, until_stopped=True)

@@ -4,6 +4,8 @@ A limit that is missed does not make a run invalid: the server told no lie, it w
 something that was not measured counts as missed, so that a typing mistake cannot pass for success. How limits are
 written stands in `swarmproof.judge.limit_language.limits`, and `doubts` has all that can leave one undecided.
 
+`default_limit` applies to the requests that no limit on `fail_ratio` covers.
+
 A locustfile may have limits of its own: Locust's way to tell is `environment.process_exit_code`.
 """
 
@@ -28,10 +30,10 @@ from swarmproof.judge.checks.performance.sample_limits import result_of_samples
 from swarmproof.judge.checks.performance.undelivered import EmptyArrivals, empty_arrivals
 from swarmproof.judge.checks.performance.without_faults import limits_by_class, result_without_faults
 from swarmproof.judge.finding import Finding, summarize
-from swarmproof.judge.kinds import RECOVERY_LIMIT, WEAK_THRESHOLD
+from swarmproof.judge.kinds import FAILURE_LIMIT, RECOVERY_LIMIT, WEAK_THRESHOLD
 from swarmproof.judge.limit_language import limit_names as names
 from swarmproof.judge.limit_language import limits, selectors
-from swarmproof.judge.limit_language.limits import Limit, Result, Stretch
+from swarmproof.judge.limit_language.limits import DEFAULT_NAME, Limit, Result, Stretch
 from swarmproof.judge.limit_language.phases import all_seconds, period_of, stretches_for, stretches_of
 from swarmproof.judge.limit_language.query_names import is_whole_name, query_named
 from swarmproof.judge.limit_language.stages import in_stage, locate
@@ -43,8 +45,9 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.span import Span
-from swarmproof.records.tracking.task_failures import TaskFailure
+from swarmproof.records.service.failure_places import TaskFailure
 lazy from swarmproof.judge.checks.load.schedules import why_throttled
+lazy from swarmproof.judge.checks.performance.default_limit.evaluation import evaluate_default
 lazy from swarmproof.judge.checks.performance.recovery_limit import evaluate_recovery
 lazy from swarmproof.judge.traffic.dependence import USE_ALL_NODES, faults_without_failover
 
@@ -61,7 +64,8 @@ class _Row(NamedTuple):
 
     name: str
     result: Result
-    is_of_recovery: bool = False
+    #: The kind of finding, if only such rows have failed.
+    kind: str = NAME
     #: How its name was read, if that is not obvious.
     note: str = ""
     weakness: Observation | None = None
@@ -101,6 +105,8 @@ def _rows_of(case: Case) -> tuple[list[_Row], list[str]]:
         text = f"the locustfile failed the test: it set exit code {code}"
         step = "see in the script's output and code why it set process_exit_code"
         rows.append(_Row(_OWN, Result(code, False, Message(text, step, details=text))))
+    if case.info.has_default_limit and (result := evaluate_default(case, _failure_limits(case, of_phases=True))):
+        rows.append(_Row(DEFAULT_NAME, result, FAILURE_LIMIT))
     return rows, skipped
 
 
@@ -114,7 +120,7 @@ def _row_of(case: Case, name: str, limit: Limit) -> _Row:
     note = "" if is_of_server else names.name_note(reading.store, located.operation)
     why = result.weakness
     weakness = Observation(WEAK_THRESHOLD, limit.operation or "", f"the threshold {limit} {why}") if why else None
-    return _Row(name, result, limit.statistic.is_of_outages, note, weakness, empty)
+    return _Row(name, result, RECOVERY_LIMIT if limit.statistic.is_of_outages else NAME, note, weakness, empty)
 
 
 @lookup
@@ -151,7 +157,9 @@ def _with_next_step(result: Result, reading: OfLoad) -> Result:
 def _finding_of(case: Case, rows: Sequence[_Row]) -> Finding:
     """Return one finding for all thresholds: the first miss, or else the abort, or else the first doubt."""
     failed, aborted = [row for row in rows if not row.result.holds], case.info.load.aborted
-    kind = RECOVERY_LIMIT if failed and all(row.is_of_recovery for row in failed) else NAME
+    # An outage that misses a limit of the user may miss the default too.
+    kinds = {row.kind for row in failed if row.kind != FAILURE_LIMIT} or {row.kind for row in failed}
+    kind = kinds.pop() if len(kinds) == 1 else NAME
     missed = [Finding.from_message(kind, MISSED, row.result.message) for row in failed if row.result.holds is False]
     aborts = [Finding.of(kind, MISSED, f"the run was aborted because {aborted}")] if aborted else []
     if missed or aborts:
@@ -163,18 +171,26 @@ def _finding_of(case: Case, rows: Sequence[_Row]) -> Finding:
         finding = replace(undecided[0], details=summarize(undecided).details)
     else:
         notes = "".join(dict.fromkeys(row.note for row in rows))
-        finding = Finding.of(NAME, VALID, f"{len(rows)} of {len(rows)} thresholds passed{notes}")
+        declared = sum(row.kind != FAILURE_LIMIT for row in rows)
+        text = f"{declared} of {declared} thresholds passed{notes}" if declared else f"{DEFAULT_NAME} was met"
+        finding = Finding.of(NAME, VALID, text)
     return _with_missing_failover(case, finding) if kind == RECOVERY_LIMIT else finding
 
 
 def _evidence_of(rows: Sequence[_Row], load: LoadInfo) -> dict[str, Any]:
-    results = [
-        {"limit": name, "measured": result.measured, "holds": result.holds, "text": result.message.text}
-        | ({"requests": list(result.requests)} if result.requests else {})
-        for name, result, *_ in rows
-    ]
-    evidence = {"limits": len(rows), "missed": sum(row.result.holds is False for row in rows), "results": results}
+    """`results` has only the user's limits, so that a program finds them in the order in which it gave them."""
+    results = [_as_json(row) for row in rows if row.kind != FAILURE_LIMIT]
+    missed = sum(one["holds"] is False for one in results)
+    evidence: dict[str, Any] = {"limits": len(results), "missed": missed, "results": results}
+    if default := next((row for row in rows if row.kind == FAILURE_LIMIT), None):
+        evidence |= {"default": _as_json(default)}
     return evidence | {"aborted": load.aborted} if load.aborted else evidence
+
+
+def _as_json(row: _Row) -> dict[str, Any]:
+    result = row.result
+    shown = {"limit": row.name, "measured": result.measured, "holds": result.holds, "text": result.message.text}
+    return shown | ({"requests": list(result.requests)} if result.requests else {})
 
 
 def _with_missing_failover(case: Case, finding: Finding) -> Finding:

@@ -34,6 +34,7 @@ from swarmproof.records.measurements.stream_waits import StreamWaits
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.service.control_counts import CountsByProcess
 from swarmproof.records.service.diverted_samples import DivertedSamples
+from swarmproof.records.service.failure_places import FailurePlaces
 from swarmproof.records.service.interruptions import Interruptions
 from swarmproof.records.service.redirect_counts import StepCounts
 from swarmproof.records.service.reply_gaps import ReplyGaps
@@ -115,6 +116,7 @@ class Evidence:
         self.redirects = Redirects()
         self.replies = ReplyGaps()
         self.diverted_samples = DivertedSamples()
+        self.failure_places = FailurePlaces()
         self.redirect_steps = StepCounts()
         self.stalls = Stalls()
         self.lateness = Lateness()
@@ -333,7 +335,7 @@ class Evidence:
             self.observed = {}
         if activity := {key: dict(seconds) for key, seconds in self.activity.items() if seconds}:
             taken["activity"], self.activity = activity, {key: Counter() for key in self.activity}
-        for name in ("streams", "load", "interruptions", "redirects", "counts", "lateness"):
+        for name in ("streams", "load", "interruptions", "redirects", "failure_places", "counts", "lateness"):
             if part := getattr(self, name).take():
                 taken[name] = part
         taken |= self.diverted_samples.take()
@@ -384,6 +386,7 @@ class Evidence:
         self.replies.add(taken.get("replies", {}))
         self.redirects.add(taken.get("redirects", []), shift_s)
         self.diverted_samples.add(taken, shift_s)
+        self.failure_places.add(taken.get("failure_places", []), shift_s)
         self.redirect_steps.add(taken.get("hops", ()))
         self.counts.add(taken.get("counts", {}))
         self.load.unattributed += int(taken.get("unattributed", 0))

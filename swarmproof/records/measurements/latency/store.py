@@ -308,6 +308,11 @@ class LatencyStore(LatencyFigures):
                     both.refused.add(name, at_s, count)
         return both
 
+    def row_of(self, operation: str) -> str:
+        """Return the row that has the requests of a name that some process has recorded."""
+        folded = f"{operation.partition(' ')[0]} {OTHER_NAMES}"
+        return operation if operation in self.rows.totals else folded
+
     def _row_of(self, operation: str) -> str:
         """Each process limits its names, but a fleet's processes may all have different ones."""
         if operation in self.rows.totals:

@@ -12,7 +12,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.records.measurements.evidence import Place
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.run.observations import Observation
-from swarmproof.records.tracking.task_failures import TaskFailure
+from swarmproof.records.service.failure_places import TaskFailure
 from tests.judge.outages.test_reconnects import CALL, Session
 
 
