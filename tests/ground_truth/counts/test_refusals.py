@@ -62,7 +62,7 @@ def run(folder, kind, arguments, script, *options, load=""):
     ],
 )
 def test_a_documented_limit_is_overload(tmp_path, kind, arguments, options, code):
-    done, contents = run(tmp_path, kind, arguments, kind, "-t8s", *options.split())
+    done, contents = run(tmp_path, kind, arguments, kind, "-t8s", "--exit-code-on-error=0", *options.split())
     store = contents.latency
     assert done.returncode == code
     failed = sum(store.outcomes(name)[FAILED] for name in store.operations())
