@@ -80,6 +80,7 @@ def run(stubs, tmp_path):
             "target": [{"kind": "command", "name": "app", "command": command, "ready": "tcp:{port}"} | (target or {})],
             "load": {"locustfile": str(tmp_path / "script.py"), "users": 4, "spawn_rate": 100} | load,
             "thresholds": thresholds or {},
+            "tolerate": [f"failures{{{PUT}}}"] if LEDGER in script else [],  # its Writer has every tenth refused
         }
         with RealRun(tmp_path) as live:
             live.start(plan, *(f"--fault={fault}" for fault in faults), rate=None, until_stopped=bool(lines))
