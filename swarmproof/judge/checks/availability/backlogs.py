@@ -8,7 +8,7 @@ from swarmproof.core.message import Message
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.case import Case
-from swarmproof.judge.checks.availability import recovery_findings
+from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.availability.outages import late_recovery
 from swarmproof.judge.checks.availability.recovery_time import Recovery
 from swarmproof.judge.data.backlogs import Backlog, Course, delay_text
@@ -33,10 +33,10 @@ def assess(case: Case) -> Iterator[Assessment]:
     for name, backlog in case.backlogs.items():
         yield Assessment(
             f"backlog {name}",
-            [Finding.of(recovery_findings.NAME, VALID, f"{name}: {_before_and_after(name, backlog)}", subject=name)],
+            [Finding.of(liveness.NAME, VALID, f"{name}: {_before_and_after(name, backlog)}", subject=name)],
             {"backlog": backlog.figures(name).to_json()},
             observations=() if backlog.course is Course.NORMAL else (_observation(case, name, backlog),),
-            family=recovery_findings.NAME,
+            family=liveness.NAME,
         )
 
 

@@ -19,7 +19,7 @@ from swarmproof.judge.checks.availability.longer_runs import work_beyond_deadlin
 from swarmproof.judge.checks.availability.outages import DECISIVE, logout_in, of_impacts, why_unrecovered
 from swarmproof.judge.checks.availability.reconnections import missing_reconnections, reconnections
 from swarmproof.judge.checks.availability.recovery_evidence import recovery_time_of, too_rare_names
-from swarmproof.judge.checks.availability.recovery_findings import NAME, observation_of, unproven
+from swarmproof.judge.checks.availability.recovery_findings import LIVENESS, observation_of, unproven
 from swarmproof.judge.checks.availability.slowdowns import raised_medians, slowdown_findings
 from swarmproof.judge.checks.availability.spikes import with_unjudged_peaks
 from swarmproof.judge.checks.availability.unserved_users import never_served, silent_listeners, unserved_users
@@ -43,6 +43,7 @@ from swarmproof.records.measurements.stream_waits import ANSWERED
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.run.observations import Observation
 
+NAME = LIVENESS
 _NO_OUTAGE = "no outage"
 
 

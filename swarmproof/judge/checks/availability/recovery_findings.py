@@ -7,7 +7,7 @@ from swarmproof.judge.kinds import UNPROVEN_RECOVERY
 from swarmproof.judge.verdict import UNKNOWN
 from swarmproof.records.run.observations import Observation
 
-NAME = "liveness"
+LIVENESS = "liveness"
 
 
 def unproven(case: Case, sentence: str) -> Finding:

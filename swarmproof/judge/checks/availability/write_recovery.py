@@ -17,7 +17,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability.fault_words import end_in_words, end_of
 from swarmproof.judge.checks.availability.longer_runs import how_to_decide
 from swarmproof.judge.checks.availability.outages import late_recovery
-from swarmproof.judge.checks.availability.recovery_findings import NAME, observation_of, unproven
+from swarmproof.judge.checks.availability.recovery_findings import LIVENESS, observation_of, unproven
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.history import NEVER, STATUS_OK, Bools, Ints
 from swarmproof.judge.kinds import LATE_RECOVERY, NO_RECOVERY, OPEN_OUTAGE, UNPROVEN_RECOVERY
@@ -74,9 +74,9 @@ def recovery_of_writes(case: Case, bound_s: float) -> WriteRecovery | None:
         evidence["first_write_after_s"] = round(took_s, 3)
     watched_s = (max(case.info.load.end_ns or 0, int(np.where(ret != NEVER, ret, call).max())) - last) / NS_PER_S
     if took_s <= bound_s:
-        finding = Finding.of(NAME, VALID, f"writes succeeded again {took_s:.2f} s after {end}")
+        finding = Finding.of(LIVENESS, VALID, f"writes succeeded again {took_s:.2f} s after {end}")
     elif is_after_load or watched_s * NS_PER_S < chance_ns:
-        finding = Finding.of(NAME, NOT_APPLICABLE, f"the load did not go on after {end}")
+        finding = Finding.of(LIVENESS, NOT_APPLICABLE, f"the load did not go on after {end}")
     elif took_s - stalls.lateness_s(last / NS_PER_S + took_s) <= bound_s:
         text = f"no write succeeded in the {bound_s:g} s after {end}, but the load generator stalled then"
         finding = Finding.of(UNPROVEN_RECOVERY, UNKNOWN, text, REPEAT_WITHOUT_STALLS, subject=_WRITES)
