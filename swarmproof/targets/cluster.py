@@ -1,5 +1,7 @@
 """The base of all clusters. A system defines `_make_members` and `ClusterMember.connection_class`."""
 
+import os
+import re
 import shutil
 import time
 from abc import abstractmethod
@@ -53,6 +55,7 @@ class ClusterMember(Member):
         command: Sequence[str],
         around: Context,
         env: Mapping[str, str] | None = None,
+        withheld: Sequence[str] = (),
         user: str | None = None,
     ) -> None:
         self.node_id = node_id
@@ -60,7 +63,7 @@ class ClusterMember(Member):
         self.port = port
         self.peer_port = peer_port
         self.data_dir: Path = around.nodes_dir / name / "data"
-        self.process = around.member_node(name, command, env=env, user=user)
+        self.process = around.member_node(name, command, env=env, withheld=withheld, user=user)
 
     def connect(self, timeout_s: float = CALL_TIMEOUT_S) -> NodeConnection:
         """A connection to it, which dials when first used."""
@@ -128,6 +131,9 @@ class ClusterTarget(Target):
     leader_within_s: ClassVar[float] = LEADER_WITHIN_S
     #: Whether the nodes are stopped with SIGKILL, because a graceful stop would first hand over their roles.
     stops_by_kill: ClassVar[bool] = False
+    #: A pattern for the variables that configure the store. The nodes do not inherit them: they were set for another
+    #: cluster, and may name its addresses or its data.
+    store_variables: ClassVar[str] = ""
 
     def __init__(
         self,
@@ -172,10 +178,15 @@ class ClusterTarget(Target):
         formats = SYSTEMS[self.kind].references if self.kind in SYSTEMS else {}
         return {"url": self.address, **found, **{name: text.format_map(found) for name, text in formats.items()}}
 
+    def withheld_variables(self) -> list[str]:
+        """The names of the `store_variables` that are set."""
+        return sorted(name for name in os.environ if re.fullmatch(self.store_variables, name))
+
     def _new_member[M: ClusterMember](
         self, kind: type[M], node: int, port: int, peer_port: int, command: Sequence[str], **more: Any
     ) -> M:
         name = self._node_names()[node - 1]
+        more["withheld"] = self.withheld_variables()
         return kind(node, name, port=port, peer_port=peer_port, command=command, around=self.around, **more)
 
     def _allocate(self, prefix: str, *, framed: bool = False) -> tuple[list[str], Sequence[int]]:
@@ -250,6 +261,8 @@ class ClusterTarget(Target):
         """Start all nodes, wait until each answers and one leads. Errors: TargetError, with nothing left running."""
         for port in self._asked_ports or ():
             require_free(self.name, port)
+        if names := ", ".join(self.withheld_variables()):
+            self.around.say(f"the nodes of {self.name} do not inherit {names}; configure them in the plan's [[target]]")
         for attempt in range(1, START_ATTEMPTS + 1):
             try:
                 self._start_once()

@@ -5,7 +5,6 @@ refused: a verdict about them would say nothing about the harness. Timeouts are 
 """
 
 import functools
-import os
 import re
 import secrets
 from collections.abc import Mapping, Sequence
@@ -60,17 +59,12 @@ def find_etcd() -> str:
 def installed() -> tuple[str, Version]:
     """Path and version. Errors: as `find_etcd`."""
     path = require_program("etcd", PACKAGE, PROGRAM)
-    found = ask_version("etcd", path, VERSION_LINE, "etcd", _environment())
+    found = ask_version("etcd", path, VERSION_LINE, "etcd")
     version = (int(found[1]), int(found[2]), int(found[3]))
     reason = reason_against(version)
     if reason is not None:
         raise TargetNotStarted(f"cannot start etcd: {path} is version {'.'.join(map(str, version))}, and {reason}")
     return path, version
-
-
-def _environment() -> dict[str, str]:
-    """Ours without ETCD_*: each such variable is an option of etcd, set by somebody for another cluster."""
-    return {name: value for name, value in os.environ.items() if not name.startswith("ETCD")}
 
 
 class EtcdMember(ClusterMember):
@@ -84,6 +78,7 @@ class EtcdTarget(ClusterTarget):
     """A cluster of etcd members. `arguments` go to each of them, last."""
 
     kind = "etcd"
+    store_variables = r"ETCD_(?!UNSUPPORTED_ARCH).*"  # that one is no option, and lets 3.4 start on ARM
 
     def advised(self) -> Mapping[str, Advice]:
         fixed = fixed_for_pauses(installed()[1])
@@ -110,11 +105,7 @@ class EtcdTarget(ClusterTarget):
             command += ["--initial-cluster-state", "new"]
             command += ["--heartbeat-interval", str(HEARTBEAT_MS), "--election-timeout", str(ELECTION_MS)]
             command += ["--pre-vote=true", "--logger=zap", "--log-outputs=stderr", *self._arguments]
-            members.append(
-                self._new_member(
-                    EtcdMember, position + 1, ports[position], peer_ports[position], command, env=_environment()
-                )
-            )
+            members.append(self._new_member(EtcdMember, position + 1, ports[position], peer_ports[position], command))
         self._set_address("etcd://", client_ports)
         return members
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
-from swarmproof.systems.etcd.target import find_etcd
+from swarmproof.systems.etcd.target import EtcdTarget, find_etcd
 from swarmproof.systems.postgres.cluster import ACCESS, PostgresCluster
 from swarmproof.systems.postgres.node import ADMINISTRATOR, PostgresMember
 from swarmproof.systems.postgres.target import NOTHING_UNSYNCED, WAITS_FOR_REPLICAS
@@ -33,6 +33,7 @@ class PatroniTarget(PostgresCluster):
     """A primary and its replicas, each below a Patroni. `settings` are Patroni's (`ttl`, ...) or PostgreSQL's."""
 
     kind = "patroni"
+    store_variables = rf"PATRONI_.*|{PostgresCluster.store_variables}|{EtcdTarget.store_variables}"
     leader_within_s = LEADER_WITHIN_S
     stops_by_kill = True
     advice: ClassVar[Mapping[str, Advice]] = {
@@ -56,7 +57,7 @@ class PatroniTarget(PostgresCluster):
         command = [find_etcd(), "--name", "n1", "--data-dir", str(home / "data"), "--initial-cluster", f"n1={urls[1]}"]
         command += ["--listen-client-urls", urls[0], "--advertise-client-urls", urls[0]]
         command += ["--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1]]
-        self._etcd = self.around.node(NodeSpec(home.name, command, home))
+        self._etcd = self.around.node(NodeSpec(home.name, command, home, withheld=self.withheld_variables()))
         self.around.guard.protect(home / "data")
         self._etcd.start()
         self._etcd.wait_until(lambda: accepts(LOOPBACK, client_port), READY_WITHIN_S, f"listen on port {client_port}")
@@ -92,6 +93,8 @@ class PatroniTarget(PostgresCluster):
             "name": member.name,
             "restapi": {"listen": f"{LOOPBACK}:{rest_port}", "connect_address": f"{LOOPBACK}:{rest_port}"},
             "etcd3": {"hosts": f"{LOOPBACK}:{etcd_port}"},
+            # By default a leader arms /dev/watchdog if it can, and killing or pausing it would reset the machine.
+            "watchdog": {"mode": "off"},
             "bootstrap": {
                 "dcs": {**TIMES, **own, "postgresql": {"use_pg_rewind": True, "parameters": parameters}},
                 "initdb": [

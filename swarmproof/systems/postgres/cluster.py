@@ -75,6 +75,7 @@ class PostgresCluster(StoreTarget):
     """Abstract: subclasses say how a server is started, and who replaces a primary."""
 
     members: Sequence[PostgresMember]
+    store_variables = r"PG[A-Z]+"
     words: ClassVar[Mapping[str, str]] = {"put": "INSERT", "append": "UPDATE", "cas": "UPDATE"}
 
     def _take_settings(self, settings: Mapping[str, Setting]) -> None:
@@ -83,7 +84,7 @@ class PostgresCluster(StoreTarget):
         room = min(max(2 * self.around.users, CONNECTIONS[0]), CONNECTIONS[-1])
         self._settings: dict[str, Setting] = {**DEFAULTS, "max_connections": room, **settings}
         self._password = secrets.token_urlsafe(24)
-        self._programs = Programs(self.around.guard, {"PGPASSWORD": self._password})
+        self._programs = Programs(self.around.guard, {"PGPASSWORD": self._password}, self.withheld_variables())
         require_library("psycopg", self.kind)
         self._folder = self._programs.folder_for_data(self.around.nodes_dir, "postgres")
 

@@ -3,7 +3,7 @@
 import functools
 import re
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -39,8 +39,8 @@ class Programs(ServerPrograms):
     # `... LOG:  unrecognized configuration parameter "x" in file "..." line 9`, `pg_rewind: error: ...`
     said = re.compile(r"(?:LOG|FATAL|DETAIL|error): +(?! |configuration file)(.+?)(?: in file \".*\" line \d+)?$", re.M)
 
-    def __init__(self, guard: Guard, env: Mapping[str, str]) -> None:
-        super().__init__(guard, find_postgres(), user_of("postgres"), env)
+    def __init__(self, guard: Guard, env: Mapping[str, str], withheld: Sequence[str] = ()) -> None:
+        super().__init__(guard, find_postgres(), user_of("postgres"), env, withheld)
 
 
 def _folder() -> Path | None:

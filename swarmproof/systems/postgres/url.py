@@ -48,7 +48,8 @@ def connect_arguments(node: Node) -> dict[str, Any]:
     if node.timeout_s is not None:
         defaults["connect_timeout"] = max(int(node.timeout_s), LEAST_CONNECT_TIMEOUT_S)
     # Each connection is to one node, and the caller chooses nodes by their role.
-    place = {"host": node.host, "port": node.port, "target_session_attrs": "any"}
+    # An empty `hostaddr` keeps PGHOSTADDR and service files from replacing the host.
+    place = {"host": node.host, "hostaddr": "", "port": node.port, "target_session_attrs": "any"}
     return {"application_name": "swarmproof", **defaults, **given, **place}
 
 

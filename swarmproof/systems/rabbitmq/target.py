@@ -85,6 +85,11 @@ class RabbitMqTarget(StoreTarget):
 
     members: Sequence[RabbitMqMember]
     kind = "rabbitmq"
+    # It also reads its variables without the prefix. These name addresses and files that we do not set.
+    store_variables = (
+        r"RABBITMQ_.*|NODE_(PORT|IP_ADDRESS)|(MNESIA|QUORUM|STREAM|PLUGINS_EXPAND)_DIR|FEATURE_FLAGS_FILE|"
+        r"ENABLED_PLUGINS|LOGS|UPGRADE_LOG"
+    )
     stops_by_kill = True
     has_keys = False
     advice: ClassVar[Mapping[str, Advice]] = {
@@ -183,6 +188,7 @@ class RabbitMqTarget(StoreTarget):
                 "RABBITMQ_NODENAME": erlang_name(name, hosts[name]),
                 "ERL_EPMD_ADDRESS": hosts[name],
                 "RABBITMQ_CONFIG_FILE": str(folder / CONFIGURATION),
+                "RABBITMQ_CONFIG_FILES": str(folder / "conf.d" / "*.conf"),  # instead of those in /etc
                 "RABBITMQ_CONF_ENV_FILE": "/dev/null",
                 "RABBITMQ_ADVANCED_CONFIG_FILE": str(self._home.absolute() / ADVANCED),
                 "RABBITMQ_ENABLED_PLUGINS_FILE": str(self._home.absolute() / PLUGINS),

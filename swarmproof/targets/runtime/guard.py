@@ -97,6 +97,7 @@ class Guard:
         *,
         output: IO[bytes] | int,
         env: Mapping[str, str] | None = None,
+        withheld: Sequence[str] = (),
         cwd: Path | None = None,
         user: str | None = None,
         leaves: bool = False,
@@ -105,14 +106,15 @@ class Guard:
     ) -> ProcessTree:
         """Start `command` in a session of its own (pgid == pid), stdout and stderr to `output`.
 
-        `env` is added to our environment. With `user` it runs as that user if we are root, and as ours if not. OSError
-        when there is no such user, or when the system refuses another process. `leaves`: what it has
-        started may outlive it, if it ends by itself. `within`: entered by the thread that starts it.
+        It gets our environment without `withheld`, and `env`. With `user` it runs as that user if we are root, and as
+        ours if not. OSError when there is no such user, or when the system refuses another process. `leaves`: what it
+        has started may outlive it, if it ends by itself. `within`: entered by the thread that starts it.
         """
         account = account_for(user)
         own = {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name} if account else {}
         added = {**self.environment, **own, **(env or {})}
-        environment = {**os.environ, **added} if added else None
+        inherited = {name: value for name, value in os.environ.items() if name not in withheld}
+        environment = inherited | added if added or withheld else None
         whose = account.pw_name if account else ""
 
         def start() -> ProcessTree:

@@ -45,6 +45,8 @@ class NodeSpec(NamedTuple):
     cwd: Path | None = None
     user: str | None = None
     on_death: Callable[[Node, str], None] | None = None
+    #: Variables of our environment that it does not inherit.
+    withheld: Sequence[str] = ()
 
 
 class Usage(NamedTuple):

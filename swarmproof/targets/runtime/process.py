@@ -112,6 +112,7 @@ class ChildProcess:
         directory: Path,
         guard: Guard,
         env: Mapping[str, str] | None = None,
+        withheld: Sequence[str] = (),
         cwd: Path | None = None,
         user: str | None = None,
         leaves: bool = False,
@@ -132,6 +133,7 @@ class ChildProcess:
         self.went_to_background = False
         self._guard = guard
         self.env = env
+        self._withheld = withheld
         self._cwd = cwd
         self._user = user
         self._leaves = leaves
@@ -214,6 +216,7 @@ class ChildProcess:
                         [*self.before, *self.command],
                         output=log,
                         env=self.env,
+                        withheld=self._withheld,
                         cwd=self._cwd,
                         user=self._user,
                         leaves=self._leaves,

@@ -57,10 +57,13 @@ class ServerPrograms:
     #: How far from the end that may stand.
     lines_of_error: ClassVar[int] = TAIL_LINES
 
-    def __init__(self, guard: Guard, folder: Path, user: str | None, env: Mapping[str, str]) -> None:
+    def __init__(
+        self, guard: Guard, folder: Path, user: str | None, env: Mapping[str, str], withheld: Sequence[str] = ()
+    ) -> None:
         self.folder = folder
         self.user = user
         self.env = {"LC_ALL": "C", **env}
+        self._withheld = withheld
         self._guard = guard
         self._running: set[ChildProcess] = set()
         self._ends = 0
@@ -70,7 +73,9 @@ class ServerPrograms:
         name = Path(command[0]).name
         program = shutil.which(name, path=f"{self.folder}:{os.environ.get('PATH', os.defpath)}") or name
         words = [program, *map(str, command[1:])]
-        process = ChildProcess(name, words, directory=directory, guard=self._guard, env=self.env, user=self.user)
+        process = ChildProcess(
+            name, words, directory=directory, guard=self._guard, env=self.env, withheld=self._withheld, user=self.user
+        )
         ends = self._ends
         process.start()
         self._running.add(process)

@@ -2,7 +2,6 @@
 
 import re
 import subprocess
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
@@ -11,13 +10,11 @@ from swarmproof.targets.runtime.errors import TargetNotStarted
 ANSWER_WITHIN_S: Final = 10.0
 
 
-def ask_version(
-    kind: str, program: str | Path, pattern: re.Pattern[str], store: str, env: Mapping[str, str] | None = None
-) -> re.Match[str]:
+def ask_version(kind: str, program: str | Path, pattern: re.Pattern[str], store: str) -> re.Match[str]:
     """Where `pattern` is in what `--version` prints. Errors: TargetNotStarted; `store` is what it should be."""
     try:
         said = subprocess.run(
-            [program, "--version"], capture_output=True, text=True, timeout=ANSWER_WITHIN_S, check=False, env=env
+            [program, "--version"], capture_output=True, text=True, timeout=ANSWER_WITHIN_S, check=False
         ).stdout
     except (OSError, subprocess.TimeoutExpired) as error:
         raise TargetNotStarted(f"cannot start {kind}: {program} --version does not work: {error}") from error
