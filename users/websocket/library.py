@@ -39,6 +39,7 @@ from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, REFUSED_CERTIFICATE
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.records.tracking.peer_watch import PeerWatch
+from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, port_of
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 
 #: Messages that wait for an answer. A script that only sends never takes one.
@@ -231,6 +232,9 @@ class WebSocketClient:
         url, tls = take_tls(url, is_secure=url.lower().startswith("wss:"))
         if tls is not None:
             library_options["sslopt"] = {"context": tls.context(), **(library_options.get("sslopt") or {})}
+        if port_of(url) and not library_options.get("http_proxy_host"):
+            # The proxy of `http_proxy` would load its own machine. The library reads exceptions only with a proxy.
+            library_options |= {"http_proxy_host": LOOPBACK, "http_no_proxy": ["*"]}
         recording = Recording.of_user(self._user, "websocket", url)
         recording.breaker, recording.reserves_connect = None, True
         recorded: Any = partial(RecordedWebSocket, recording, name, calls=self._calls)

@@ -158,6 +158,8 @@ class CleanUp:
     def _remove(self, objects: Sequence[tuple[str, str]], host: str, reasons: dict[str, str]) -> None:
         """Delete the objects, and add to `reasons` why a path may remain."""
         with requests.Session() as session:
+            session.trust_env = False  # as in Locust's clients: neither proxies nor the logins of ~/.netrc
+            session.verify = os.environ.get("REQUESTS_CA_BUNDLE") or True
             session.headers.update(self._headers)
             remover = _Remover(Api(session, host), self.routes)
             shared = {key_of(path) for holdings in self._all_holdings for path in holdings.shared}

@@ -211,6 +211,17 @@ def test_a_redirect_gets_no_request() -> None:
     assert not seen
 
 
+@pytest.mark.parametrize("is_local", [True, False])
+def test_a_proxy_is_used_only_for_another_machine(is_local: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    seen: set[str] = set()
+    with serving(lambda _: seen.add("proxy") or Reply(b"", 403)) as proxy:
+        monkeypatch.setenv("http_proxy", proxy)
+        monkeypatch.setenv("no_proxy", "")
+        keys = {} if is_local else {"url": "http://prometheus.invalid"}
+        answer_of(lambda _: seen.add("server") or Reply(b"", 403), **keys)
+    assert seen == {"server" if is_local else "proxy"}
+
+
 def test_a_server_that_hangs_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(api, "TIMEOUT_S", 0.05)
     assert "did not answer" in answer_of(lambda _: time.sleep(0.3) or Reply(b"")).problem

@@ -13,6 +13,7 @@ from swarmproof import WebSocketClientUser
 from swarmproof.records.recorder import recorder
 from tests.documents import ticker_server
 from tests.load.in_process import Told
+from tests.running.prometheus.servers import Reply, serving
 
 PRICE = json.dumps({"id": 1, "op": "price"})
 
@@ -52,6 +53,17 @@ def test_each_round_trip_is_recorded_and_the_connection_is_the_librarys(user: An
     assert not told.bad
     pushes = {name: by_second.total() for name, by_second in recorder.evidence.unasked.items()}
     assert pushes == {"websocket message": ticker_server.TRADES}
+
+
+def test_the_environments_proxy_is_used_only_for_another_machine(user: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    with serving(lambda _: Reply(b"")) as proxy:  # it refuses CONNECT
+        monkeypatch.setenv("http_proxy", proxy)
+        monkeypatch.setenv("no_proxy", "")
+        user.client.connect(timeout=10).close()
+        with pytest.raises(websocket.WebSocketProxyException):
+            user.client.connect("ws://chat.invalid", timeout=10)
+        with pytest.raises(websocket.WebSocketProxyException):
+            user.client.connect(timeout=10, http_proxy_host="127.0.0.1", http_proxy_port=proxy.rpartition(":")[2])
 
 
 @pytest.mark.extended
