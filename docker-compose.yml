@@ -223,7 +223,8 @@ services:
       <<: *health
       test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:9090/-/ready"]
 
-  # Anybody on this machine may look; to change something, log in as admin (its first password is admin).
+  # Anybody on this machine may look. There is no login; to edit dashboards in the browser, replace
+  # GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION with GF_SECURITY_ADMIN_PASSWORD, and log in as admin.
   grafana:
     image: grafana/grafana:11.3.1
     restart: unless-stopped
@@ -231,6 +232,7 @@ services:
     user: "472"
     ports: ["127.0.0.1:3000:3000"]
     environment:
+      GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_ANALYTICS_REPORTING_ENABLED: "false"

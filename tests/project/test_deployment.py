@@ -102,6 +102,12 @@ def test_nobody_runs_as_root_and_everybody_tells_how_they_are() -> None:
     assert services["etcd"]["profiles"] == ["etcd"]
 
 
+def test_grafana_can_be_viewed_and_has_no_administrator() -> None:
+    settings = yaml.safe_load(COMPOSE.read_text(encoding="utf-8"))["services"]["grafana"]["environment"]
+    assert settings["GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION"] == "true"
+    assert (settings["GF_AUTH_ANONYMOUS_ENABLED"], settings["GF_AUTH_ANONYMOUS_ORG_ROLE"]) == ("true", "Viewer")
+
+
 def test_what_is_mounted_is_there() -> None:
     text = COMPOSE.read_text(encoding="utf-8")
     mounted = re.findall(r"- (\./deploy/[^:]+):", text)
