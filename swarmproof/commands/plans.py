@@ -1,7 +1,6 @@
 """`swarmproof run`, `plans`: a plan from start to verdict."""
 
 import functools
-from pathlib import Path
 from typing import Annotated, Any
 
 import typer
@@ -34,6 +33,7 @@ from swarmproof.commands.search import repeat_run
 lazy from swarmproof.commands.run_arguments import read_arguments
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.running.api.execution import open_plan, request_for
+lazy from swarmproof.running.api.locust_settings import has_settings
 lazy from swarmproof.running.api.options import RunOptions
 lazy from swarmproof.running.plan.built_in import built_in_plans
 lazy from swarmproof.running.plan.errors import PlanError
@@ -46,11 +46,14 @@ OPENER = "swarmproof.opener"
 class RunCommand(typer.core.TyperCommand):
     """Also takes the options of Locust and of the locustfile."""
 
+    #: Whether the command takes the amount of load from Locust's settings.
+    is_run = True
+
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        if {"-h", "--help"} & set(args) or not (args or Path("locust.conf").is_file()):
+        if {"-h", "--help"} & set(args) or not (args or has_settings()):
             return super().parse_args(ctx, args)
         opener = ctx.meta[OPENER] = functools.cache(open_plan)  # sorting the arguments and the run both need the plan
-        answer = read_arguments(args, self.value_counts(), opener)
+        answer = read_arguments(args, self.value_counts(), opener, is_run=self.is_run)
         for sentence in dict.fromkeys(answer.warnings):
             Printer().warn(sentence)
         ctx.meta[LAUNCH] = answer.launch

@@ -18,7 +18,7 @@ lazy from swarmproof.running.rehearsal.session import TryOptions, rehearse
 lazy from swarmproof.targets.runtime.program import common_errors
 
 _EXIT_FAILED: Final = 1
-#: The options of a run that say how much load there is. Locust's settings may hold them, so they are not refused.
+#: The options of a run that say how much load there is. They are not refused, so `try` can replace `locust`.
 _OF_LOAD: Final = (
     *("--users=", "--spawn-rate=", "--run-time=", "--workers=", "--threshold=", "--web", "--only-summary"),
     *("--expect-workers=", "--master-bind-host=", "--master-bind-port="),
@@ -44,6 +44,8 @@ def _failing_on_mistakes() -> Iterator[None]:
 
 
 class TryCommand(RunCommand):
+    is_run = False
+
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         with _failing_on_mistakes():
             return super().parse_args(ctx, args)
@@ -94,6 +96,6 @@ def try_(
             raise PlanError("--task-timeout must be more than 0")
         overrides = {"host": host, "options": options, "prometheus": prometheus, "prometheus_ca": prometheus_ca}
         overrides |= {"prometheus_query": prometheus_query, "prometheus_header": prometheus_header}
-        request = request_for(plan, overrides, context.meta[LAUNCH], opened=context.meta[OPENER](plan))
+        request = request_for(plan, overrides, context.meta[LAUNCH], opened=context.meta[OPENER](plan), is_run=False)
         has_passed = rehearse(request, TryOptions(task or "", timeout_s, verbose, repeat))
     raise typer.Exit(0 if has_passed else _EXIT_FAILED)

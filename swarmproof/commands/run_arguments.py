@@ -3,25 +3,35 @@
 import os
 from collections.abc import Callable, Mapping, Sequence, Set
 from pathlib import Path
+from typing import Final
 
 from swarmproof.load.startup.arguments import SCRIPT_FIRST, SHARED, Answer, Question
-from swarmproof.running.api.execution import OpenedPlan, is_several, open_plan
+from swarmproof.running.api.execution import OpenedPlan, is_plan, open_plan
+from swarmproof.running.api.locust_settings import settings_for
 from swarmproof.running.launcher.argument_check import check_arguments
 from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.running.plan.built_in import built_in_plans
 from swarmproof.running.plan.early_environment import early_environment
 from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX
 
+_LONG_NAMES: Final = {"-u": "users", "-r": "spawn-rate", "-t": "run-time", "-H": "host"}
+
 
 def read_arguments(
-    words: Sequence[str], run_options: Mapping[str, int], opener: Callable[[str], OpenedPlan] = open_plan
+    words: Sequence[str],
+    run_options: Mapping[str, int],
+    opener: Callable[[str], OpenedPlan] = open_plan,
+    *,
+    is_run: bool = True,
 ) -> Answer:
     """Sort the words between swarmproof and Locust; `for_run` begins with the plan. Raises PlanError or TargetError."""
     words = list(words)
     foreign = _foreign(words, run_options)
     at = _place_of_plan(words, foreign)
+    given = {_LONG_NAMES.get(word[:2]) or word.partition("=")[0][2:] for word in words if word.startswith("-")}
     if at is None:
-        answer = check_arguments(Question(words, dict(run_options)))
+        settings = ["locustfile", *settings_for(None, given, is_run=is_run)]
+        answer = check_arguments(Question(words, dict(run_options), settings=settings))
         # A folder may have the name of a built-in plan.
         answer.for_run.insert(0, answer.locustfiles + ("/" if answer.locustfiles in built_in_plans() else ""))
         answer.launch["may_be_endless"] = True
@@ -38,8 +48,9 @@ def read_arguments(
             dict(run_options),
             ",".join(map(str, files)),
             is_built_in=all(map(is_built_in, files)),
-            has_plan=not (name.endswith(LOCUSTFILE_SUFFIX) or is_several(name)),
+            has_plan=is_plan(name),
             plan_options=plan.load.locust_options,
+            settings=settings_for(plan if is_plan(name) else None, given, is_run=is_run),
         )
         answer = check_arguments(question, early_environment(plan))
     answer.for_run.insert(0, name)

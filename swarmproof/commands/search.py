@@ -25,6 +25,8 @@ from swarmproof.commands.options import (
     Workers,
 )
 lazy from swarmproof.records.periods import parse_duration_s
+lazy from swarmproof.running.api.execution import is_plan, open_plan
+lazy from swarmproof.running.api.locust_settings import with_settings
 lazy from swarmproof.running.api.options import RunOptions, as_json
 lazy from swarmproof.running.plan.errors import PlanError
 lazy from swarmproof.running.plan.overrides import Overrides, parsed
@@ -214,6 +216,8 @@ def repeat_run(plan: str, given: Mapping[str, Any], launch: Mapping[str, Any], o
         {name: given[name] for name in RunOptions.__annotations__.keys() - {"out", "markdown"}}, "options"
     )
     options = {name: value for name, value in options.items() if (name, value) not in _DEFAULTS}
+    _, written, _, folder = opened = opened or open_plan(plan)
+    options, launch = with_settings(written, folder, options, launch, has_plan=is_plan(plan), is_run=True)
     base = BasePlan.open(plan, Overrides._make(map(options.get, Overrides._fields)), launch, opened)
     return repeat(base, plan, options, given["repeat"], settings)
 

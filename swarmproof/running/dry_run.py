@@ -30,6 +30,8 @@ def print_plan(resolved: ResolvedPlan, printer: Printer) -> None:
         length = f"until its last stage ends after {show_s(resolved.stages_s)}"
     elif resolved.ends_by_evidence:
         length = HOW_LONG
+    if not plan.target:
+        printer.result(f"host    {resolved.destination}")
     print_schedule(
         plan, resolved.schedule, printer, resolved.network, has_shape=has_shape, length=length, profile=profile
     )

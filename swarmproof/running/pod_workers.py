@@ -74,7 +74,7 @@ class PodWorkers:
         plan = self._resolved.plan
         addresses = [*choose_hosts(self._resolved, targets).values()]
         if not addresses:
-            addresses = [host for host in self._defines.hosts if _UNRESOLVED not in host]
+            addresses = [host for host in self._defines.hosts.values() if _UNRESOLVED not in host]
         addresses += [str(value) for name, value in plan.load.options.items() if name.endswith("host")]
         referring = {name: text for name, text in plan.load.env.items() if "{" in text}
         addresses += [value for name, value in environment_for(referring, targets).items() if value != referring[name]]
@@ -89,7 +89,7 @@ class PodWorkers:
 
     def job(self, targets: Sequence[Target]) -> WorkerJob:
         """The Job for these started targets, not created yet."""
-        addresses = (*choose_hosts(self._resolved, targets).values(), *self._defines.hosts)
+        addresses = (*choose_hosts(self._resolved, targets).values(), *self._defines.hosts.values())
         names = sorted({name for address in addresses for name in _names_in(address) if not is_this_machine(name)})
         workers = self._resolved.plan.load.workers
         stacks = (one for one in targets if isinstance(one, _InCluster) and one.namespace.name == self._namespace.name)

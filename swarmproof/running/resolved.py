@@ -17,6 +17,7 @@ from swarmproof.judge.checks.performance.selectable import PlannedLoad, Selectab
 from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.judge.outages.deadline import RECOVERY_BOUND_S
 from swarmproof.load.startup.arguments import Question
+from swarmproof.load.startup.destination import describe_hosts
 from swarmproof.load.startup.launch import Launch
 from swarmproof.load.startup.plan_options import key_of
 from swarmproof.records.loads.load import LoadError
@@ -30,6 +31,7 @@ from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
 from swarmproof.running.plan.early_environment import early_environment
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.plan.graph import Edges
+from swarmproof.running.plan.host_options import MULTI_TARGET
 from swarmproof.running.plan.load_tables import NO_RATE
 from swarmproof.running.plan.networks import NetworkChoice, choose_network
 from swarmproof.running.plan.schema import Plan
@@ -190,6 +192,20 @@ class ResolvedPlan:
     @property
     def selectable(self) -> Selectable:
         return Selectable(**self._imported.selectable) if self._imported else Selectable()
+
+    @property
+    def destination(self) -> str:
+        """Say where the load will go, as far as that is known before the targets and Locust have started."""
+        load = self.plan.load
+        if load.host is not None:
+            return describe_hosts({"": load.host}, self.launch.from_settings.get("host", ""))
+        if any(table.outside_address is None for table in self.plan.target):
+            return "that of the plan's target"
+        if load.is_built_in and (options := MULTI_TARGET.get(load.locustfile)):
+            given = self._given_options
+            return describe_hosts({name: str(given[key_of(name)]) for name in options if key_of(name) in given})
+        hosts, chosen = self._imported.hosts if self._imported else {}, self.launch.classes
+        return describe_hosts({name: host for name, host in hosts.items() if not chosen or name in chosen})
 
     def why_users_are_ignored(self, profile: LoadProfile) -> str:
         """Return the warning that a given number of users has no effect under this profile; otherwise ""."""

@@ -11,6 +11,7 @@ from swarmproof.core.details import wants_details
 from swarmproof.core.portable import system
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.hops.watch import layout_of
+from swarmproof.load.startup.settings import OF_MASTER_WORKER_AND_WEB
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.prometheus import PROMETHEUS_JSON
@@ -246,15 +247,18 @@ class Session:
             self._add_problem(problem)
 
     def tell_settings(self) -> None:
-        """Print the settings from Locust's configuration files and variables that apply, or that the plan overrides."""
+        """Print the settings from Locust's configuration files and variables that apply, and those that do not."""
         print_preflight(self._run, self._printer, self._supervisor.clusters)
         for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
         found = LocustSettings.from_json(self._fleet.settings())
         if applied := found.applied:
-            self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}")
+            remedy = "; the command line comes first" if self._request.launch.from_settings else ""
+            self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}{remedy}")
         if ignored := found.ignored:
-            self._printer.say(f"the plan overrides these Locust settings: {', '.join(ignored)}")
+            has_role = any(one.partition(" ")[0] in OF_MASTER_WORKER_AND_WEB for one in ignored)
+            remedy = "; give master, worker and web options on the command line" if has_role else ""
+            self._printer.say(f"these Locust settings are not used: {', '.join(ignored)}{remedy}")
 
     def note(self, facts: dict[str, Any]) -> None:
         """Add to run.json."""

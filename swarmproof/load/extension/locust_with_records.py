@@ -101,7 +101,8 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
 
         FEATURES["pod-gateway"](*json.loads(gateway))
     report = job.settings_file if isinstance(job, LoadJob) else None
-    settings = Settings(job.source, Path(report or os.devnull))
+    has_address = job.context.addresses or job.context.portless_targets or "--host" in job.arguments
+    settings = Settings(job.source, Path(report or os.devnull), is_host_open=not has_address)
     writes_files = report is not None and not isinstance(job, TryJob)
     install(settings, writes_files=writes_files, target_options=job.context.target_options)
     import_module("locust").events.init.add_listener(
@@ -113,6 +114,10 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
         apply_plan_at_init(job.context, settings.refuse)
     else:
         load_without_working_directory()
+    if report is not None:
+        from swarmproof.load.extension.preparation.locustfile import announce_destination
+
+        announce_destination(job.context)
     return settings
 
 

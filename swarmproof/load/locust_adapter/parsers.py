@@ -83,12 +83,23 @@ def _open_config(parser: Any, name: str, mode: str = "r") -> Any:
     return stream
 
 
+def setting_sources(parser: Any) -> dict[str, str]:
+    """By the long name of an option, the file or variable from which the last parsing took its value."""
+    sources = {}
+    for source, settings in parser.get_source_to_settings_dict().items():
+        kind, _, file = source.partition("|")
+        for key, (action, _) in settings.items():
+            if action is not None and kind in ("config_file", "environment_variables"):
+                sources[max(action.option_strings, key=len).lstrip("-")] = file or key
+    return sources
+
+
 def intercept_parsing(
-    parse: Callable[..., Any], applies: Callable[[str, str], bool], error: Callable[[str], None]
+    parse: Callable[..., Any], select: Callable[[dict[str, Any], str], dict[str, Any]], error: Callable[[str], None]
 ) -> None:
     """Patch all of Locust's parsers.
 
-    `parse(parser, original, ...)` replaces `parse_known_args`, `applies(key, file name)` filters configuration files,
+    `parse(parser, original, ...)` replaces `parse_known_args`, `select(items, file name)` filters a configuration file,
     and `error(message)` must end the process.
     """
     from locust import argument_parser
@@ -97,7 +108,7 @@ def intercept_parsing(
 
     @around(argument_parser.LocustConfigParser, "parse")
     def read_filtered(read: Function, self: Any, stream: Any) -> dict[str, Any]:
-        return {key: value for key, value in read(self, stream).items() if applies(key, stream.name)}
+        return select(read(self, stream), stream.name)
 
     @around(argument_parser.LocustArgumentParser, "parse_known_args")
     def parse_known_args(original: Function, self: Any, *arguments: Any, **named: Any) -> Any:

@@ -15,6 +15,7 @@ from swarmproof.load.locust_adapter.parsers import (
     actions_by_flag,
     secret_names,
     secret_spellings,
+    setting_sources,
 )
 from swarmproof.load.own_options import PREFIX, is_own
 from swarmproof.load.startup.plan_options import (
@@ -65,6 +66,7 @@ REFUSED: Final = {
 }
 #: If a locustfile defines one of these, it gets it even without -f.
 SCRIPT_FIRST: Final = frozenset({"--rate", "--arrivals", "--threshold"})
+_NO_FAILURE: Final = "fail_ratio<=0"
 
 
 @dataclass
@@ -81,12 +83,8 @@ class Question:
     plan_options: dict[str, Any] = field(default_factory=dict)
     #: False to learn only what the locustfile defines.
     checks_words: bool = True
-
-    @property
-    def reads_settings(self) -> bool:
-        """Whether Locust's settings may say what a plan would: users, run time, host, processes."""
-        has_config = any(word.partition("=")[0] == "--config" for word in self.words)
-        return not self.locustfiles or (has_config and not self.has_plan)
+    #: The options whose values the supervisor takes from Locust's settings, such as "host".
+    settings: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -103,8 +101,8 @@ class LocustfileInfo:
     follows_rate: bool = False
     #: The names of what the final reads will read, under "ledgers", "invariants" and "stores".
     final_reads: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    #: The hosts that the user classes have of their own.
-    hosts: Sequence[str] = ()
+    #: By user class, the host that it has of its own.
+    hosts: Mapping[str, str] = field(default_factory=dict)
     #: The user's files that the import has used; see `used_files.UsedFiles`.
     modules: Mapping[str, str] = field(default_factory=dict)
     opened: Sequence[str] = ()
@@ -128,6 +126,8 @@ class Answer:
 
     #: The arguments that `swarmproof run` itself acts on.
     for_run: list[str] = field(default_factory=list)
+    #: Those of them that say what the load is, as the overrides of `run_plan`.
+    overrides: dict[str, Any] = field(default_factory=dict)
     locustfiles: str = ""
     #: Fields of `Launch`.
     launch: dict[str, Any] = field(default_factory=dict)
@@ -194,15 +194,20 @@ class _Sorter:
         parsed = self._parser.parse_args(fit(arguments, self._parser))
         _check(parsed, user_classes)
         answer = self._answer
-        answer.for_run = self._translate(parsed)  # first: what was typed takes precedence over Locust's settings
+        sources = setting_sources(self._parser)
+        taken = {name: sources[name] for name in self._question.settings if name in sources}
+        taken.pop("locustfile", None)  # the run's first line names it
+        if not parsed.host:  # an empty variable, as in a CI job, leaves the classes their hosts
+            taken.pop("host", None)
+        _check_load(parsed, taken)
+        answer.launch["from_settings"] = taken
+        answer.for_run = self._translate(parsed)  # first: what was typed takes precedence over Locust's defaults
         answer.for_run += [word for flag, values in self._for_run for word in (flag, *values)]
         answer.for_run += [word for text in self._options for word in ("-o", text)]
         answer.launch |= {"classes": self._positional, "passed": self._passed, "stop_timeout_s": parsed.stop_timeout}
         secret = secret_names(self._parser)
         answer.secrets = [str(value) for name in secret if (value := getattr(parsed, name, None))]
         answer.secret_flags = secret_spellings(self._parser, words)
-        if self._question.reads_settings:
-            answer.launch["from_settings"] = list(TRANSLATED)
         return answer
 
     def _is_contested(self, flag: str) -> bool:
@@ -292,22 +297,25 @@ class _Sorter:
     def _translate(self, parsed: Any) -> list[str]:
         """The options of `swarmproof run` that Locust's stand for."""
         default = None if self._question.locustfiles else 1  # Locust's
-        values = {
-            "--users": default if parsed.num_users is None else parsed.num_users,
-            "--spawn-rate": parsed.spawn_rate or default,
-            "--run-time": f"{parsed.run_time}s" if parsed.run_time else None,
-            "--host": parsed.host or None,
-            **self._workers(parsed),
+        load = {
+            "users": default if parsed.num_users is None else parsed.num_users,
+            "spawn_rate": parsed.spawn_rate or default,
+            "run_time": f"{parsed.run_time}s" if parsed.run_time else None,
+            "host": parsed.host or None,
         }
+        overrides = self._answer.overrides = {name: value for name, value in load.items() if value is not None}
+        values = {f"--{name.replace('_', '-')}": value for name, value in overrides.items()} | self._workers(parsed)
         if default and parsed.num_users is None and not {"-u", "--users"} & dict(self._for_run).keys():
             self._answer.launch["has_default_users"] = True
         if parsed.exit_code_on_error:
-            values["--threshold"] = "fail_ratio<=0"
+            values["--threshold"], overrides["thresholds"] = _NO_FAILURE, [_NO_FAILURE]
             self._answer.warnings.append("--exit-code-on-error: a failed request misses a threshold, with exit code 4")
         elif parsed.exit_code_on_error == 0:
             self._answer.launch["has_default_limit"] = False
         if parsed.config_users:
             self._passed += ["--config-users", *map(json.dumps, parsed.config_users)]
+        if parsed.only_summary:
+            overrides["only_summary"] = True
         words = [f"{flag}={value}" for flag, value in values.items() if value is not None]
         return [*words, *self._web(parsed), *(["--only-summary"] if parsed.only_summary else [])]
 
@@ -357,6 +365,13 @@ def _check(parsed: Any, user_classes: Collection[str]) -> None:
     for flag, path in (("--html", parsed.html_file), ("--csv", parsed.csv_prefix), ("--json-file", parsed.json_file)):
         if path and (not _can_create(path) or (flag == "--html" and os.path.isdir(path))):
             raise ArgumentMistake(f"{flag} {path} cannot be written; choose another path")
+
+
+def _check_load(parsed: Any, sources: Mapping[str, str]) -> None:
+    """Refuse the settings that Locust's parser accepts, and with which there would be no load."""
+    for name in ("users", "spawn-rate"):
+        if name in sources and getattr(parsed, TRANSLATED[name]) <= 0:
+            raise ArgumentMistake(f"{name} in {sources[name]} must be more than 0")
 
 
 def _can_create(path: str) -> bool:

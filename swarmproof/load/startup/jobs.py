@@ -54,6 +54,8 @@ class PlanContext(NamedTuple):
     is_rehearsal: bool = False
     #: For each option in which the clients must agree with a target: the values that fit, the default first.
     target_options: Mapping[str, Sequence[str]] = {}
+    #: The file or variable of Locust's settings from which the host is; "" for any other host.
+    host_source: str = ""
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> PlanContext:

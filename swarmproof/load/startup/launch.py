@@ -1,7 +1,7 @@
 """How Locust is launched, beyond what a plan says: workers that the user starts, and a typed `locust` command."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
 from swarmproof.targets.runtime.errors import TargetError
@@ -29,8 +29,8 @@ class Launch:
     classes: Sequence[str] = ()
     passed: Sequence[str] = ()
     stop_timeout_s: float = 0.0
-    #: Options whose values in Locust's settings have gone into the plan.
-    from_settings: Sequence[str] = ()
+    #: The options whose values the supervisor has taken from Locust's settings, each with its file or variable.
+    from_settings: Mapping[str, str] = field(default_factory=dict)
     #: As in Locust, the load needs no run time: the script or Ctrl-C ends it.
     may_be_endless: bool = False
     #: Whether the plan's `users` is only Locust's default for a command line without -u.

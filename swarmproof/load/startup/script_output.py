@@ -99,7 +99,7 @@ def marking_script_output() -> Iterator[None]:
 
 
 def announce_host(line: str) -> None:
-    """In a Locust process: have the supervisor print a line about a class's host."""
+    """In a Locust process: have the supervisor print a line about the hosts of the load."""
     _announce(HOST_MARK, line)
 
 

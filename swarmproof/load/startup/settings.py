@@ -1,14 +1,14 @@
-"""Decides which of Locust's settings on this machine apply to a run with a plan.
+"""Filters the settings that a Locust process of a run reads from configuration files and variables.
 
-Locust also reads ~/.locust.conf, locust.conf, pyproject.toml and the environment. For a built-in scenario none of them
-counts. A user's locustfile keeps them, as Locust promises, except for the options that the plan has keys for.
+A user's locustfile keeps them, as Locust promises, and a built-in scenario has none. The exception is what the
+supervisor acts on: it takes those settings before the run (`running.api.locust_settings`), and passes them as options.
 """
 
 import contextlib
 import json
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,16 +30,20 @@ BUILT_IN: Final = "built-in"
 MAIN_JOB: Final = "main"
 _ROLES: Final = frozenset({"master", "worker", "processes"})
 
-#: Options that the keys of a plan stand for, and those that would make something else of the run than a load.
-DECIDED_BY_PLAN: Final = frozenset(
+#: They start processes or open ports, which only the command line may ask for. A login and TLS protect, and do apply.
+OF_MASTER_WORKER_AND_WEB: Final = frozenset(
     {
-        *("locustfile", "host", "users", "spawn-rate", "run-time", "rate", "arrivals", "arrivals-seed", "max-lateness"),
-        *("engine", "run-dir", "headless", "headful", "autostart", "autoquit", "web-host", "web-port", "config-users"),
         *("master", "master-bind-host", "master-bind-port", "expect-workers", "expect-workers-max-wait"),
-        *("enable-rebalancing", "worker", "master-host", "master-port", "processes", "exit-code-on-error"),
-        *("list", "show-task-ratio", "show-task-ratio-json", "version", "help", "iterations"),
+        *("enable-rebalancing", "worker", "master-host", "master-port", "processes"),
+        *("headless", "headful", "autostart", "autoquit", "web-host", "web-port", "web-base-path", "class-picker"),
     }
 )
+#: Options that the supervisor gives, and those that would make something else of the run than a load.
+DECIDED_BY_PLAN: Final = OF_MASTER_WORKER_AND_WEB | {
+    *("locustfile", "host", "users", "spawn-rate", "run-time", "rate", "arrivals", "arrivals-seed", "max-lateness"),
+    *("engine", "run-dir", "config-users", "exit-code-on-error", "iterations"),
+    *("list", "show-task-ratio", "show-task-ratio-json", "version", "help"),
+}
 #: Those of them that Locust does not define, so that a locustfile may.
 NOT_LOCUSTS: Final = frozenset({"rate", "arrivals", "arrivals-seed", "max-lateness", "engine", "run-dir", "iterations"})
 #: Only the process that commands the load writes Locust's result files; any other would overwrite them.
@@ -47,16 +51,23 @@ _NO_FILES: Final = {"csv_prefix": None, "stats_history_enabled": False, "html_fi
 #: Our user classes refuse their options by raising SystemExit with this prefix and a message.
 ERROR_PREFIX: Final = "locust: error: "
 _CLASSES_VARIABLE: Final = "LOCUST_USER_CLASSES"
+_HOST_VARIABLE: Final = "LOCUST_HOST"
 
 
 class Settings:
-    """Sorts Locust's settings into those that apply and those that the plan overrides.
+    """Sorts Locust's settings into those that apply and those that are ignored.
 
     The file `report` gets {"applied": [...], "ignored": [...]}, and under "refused" why there can be no load.
     "options" lists the command line options that Locust and the locustfile define.
+
+    The options in `taken` apply in any case. With `is_host_open`, so does a LOCUST_HOST that the script sets itself,
+    as by loading a .env file: the supervisor cannot have seen it.
     """
 
-    def __init__(self, source: str, report: Path) -> None:
+    def __init__(self, source: str, report: Path, taken: Collection[str] = (), *, is_host_open: bool = False) -> None:
+        self._taken, self._is_host_open = taken, is_host_open
+        self._inherited_host = os.environ.get(_HOST_VARIABLE)
+        self._empty_files: set[str] = set()
         self._reads_settings = source != BUILT_IN
         self._decided = _ROLES if source == MAIN_JOB else DECIDED_BY_PLAN
         self._report = report
@@ -79,13 +90,28 @@ class Settings:
     def applies(self, option: str, where: str) -> bool:
         """Return and report whether `option` applies when the file or variable `where` sets it."""
         name = option.lstrip("-").replace("_", "-")
-        if name == "locustfile":  # only the default of -f, which every plan gives: not worth a message
+        if name in self._taken:
+            return True
+        if name == "locustfile" or (name == "headless" and name in self._decided):  # not worth a message
             return False
-        applies = self._reads_settings and name not in self._decided
+        is_scripts_host = where == _HOST_VARIABLE and os.environ.get(where) != self._inherited_host
+        applies = self._reads_settings and (name not in self._decided or (is_scripts_host and self._is_host_open))
         if self._found.get(f"{name} ({where})") is not applies:
             self._found[f"{name} ({where})"] = applies
             self._write()
         return applies
+
+    def select(self, items: Mapping[str, Any], file: str) -> dict[str, Any]:
+        """Return those items of a configuration file that apply."""
+        if not items:
+            self._empty_files.add(file)
+        return {key: value for key, value in items.items() if self.applies(key, file)}
+
+    def check_config(self, file: object) -> None:
+        """Refuse a file of --config that sets nothing. Locust would go on, and load the classes' own hosts."""
+        if isinstance(file, str) and os.path.expanduser(file) in self._empty_files:
+            remedy = "put its settings below a line [tool.locust]" if file.endswith(".toml") else "add its settings"
+            self.refuse(f"--config {file} sets nothing; {remedy}, or leave the option out")
 
     def refuse(self, sentence: str) -> None:
         """Report why there can be no load, and end this process."""
@@ -131,6 +157,8 @@ def install(
         options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
         parser.set_defaults(run_planned=True)  # see `launch.is_planned`
         parsed, unknown = parse(parser, *arguments, **options)
+        if is_complete(parser):
+            settings.check_config(getattr(parsed, "config", None))
         if not writes_files:
             vars(parsed).update(_NO_FILES, print_stats=False, autostart=False, autoquit=-1)
         return parsed, unknown
@@ -138,6 +166,6 @@ def install(
     def error(message: str) -> None:
         settings.refuse(why_unrecognized(message) or message)
 
-    intercept_parsing(parse_known_args, settings.applies, error)
+    intercept_parsing(parse_known_args, settings.select, error)
     if _CLASSES_VARIABLE in os.environ and not settings.applies("user-classes", _CLASSES_VARIABLE):
         del os.environ[_CLASSES_VARIABLE]

@@ -268,7 +268,7 @@ class Action(JsonRecord):
 
 
 class LocustSettings(JsonRecord):
-    """The settings from Locust's configuration files and variables that applied, and those that the plan overrode."""
+    """The settings from Locust's configuration files and variables that applied, and those that did not."""
 
     applied: Sequence[str] = ()
     ignored: Sequence[str] = ()

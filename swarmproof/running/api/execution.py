@@ -11,9 +11,10 @@ from swarmproof.faults.scheduling.schedule import FaultMistake
 from swarmproof.load.startup.launch import Launch
 from swarmproof.records.rates import unit_warnings
 from swarmproof.report.text.printer import Printer
+from swarmproof.running.api.locust_settings import with_settings
 from swarmproof.running.plan.built_in import MAIN_PLAN, MAIN_PLAN_NAMES, built_in_plans, plan_files
 from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.for_locustfile import text_for_locustfile
+from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, text_for_locustfile
 from swarmproof.running.plan.load_tables import AUTO
 from swarmproof.running.plan.overrides import Overrides, override
 from swarmproof.running.plan.redacted import check_store_password, doubtful_values
@@ -56,12 +57,14 @@ def request_for(
     launch: Mapping[str, Any],
     *,
     opened: OpenedPlan | None = None,
+    is_run: bool = True,
     **session: Any,
 ) -> RunRequest:
-    """Validate the arguments of `run_in_process`, and print the plan's warnings."""
+    """Validate the arguments of `run_in_process`, and print the plan's warnings. `is_run` is False for `try`."""
     if options.get("details"):
         ask_for_details()
     name, checked, text, beside = for_host(plan, opened or open_plan(plan), options.get("host"))
+    options, launch = with_settings(checked, beside, options, launch, has_plan=is_plan(plan), is_run=is_run)
     overrides = Overrides._make(map(options.get, Overrides._fields))
     if options.get("keep_data"):
         overrides = overrides._replace(options=[*(overrides.options or []), "keep_data=true"])
@@ -131,6 +134,11 @@ def _read_plan(name: str | dict[str, Any]) -> tuple[str, Plan, str]:
     # The slash distinguishes a folder from a built-in scenario.
     text = text_for_locustfile(",".join(os.path.join(part, "") if os.path.isdir(part) else part for part in parts))
     return Path(parts[0]).resolve().stem, parse_plan(text, name), text
+
+
+def is_plan(name: str | dict[str, Any]) -> bool:
+    """False if it only names locustfiles."""
+    return isinstance(name, dict) or not (name.endswith(LOCUSTFILE_SUFFIX) or is_several(name))
 
 
 def is_several(name: str) -> bool:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.core.portable import system
-from swarmproof.core.redaction import remember_secret
+from swarmproof.core.redaction import remember, remember_secret
 from swarmproof.core.redaction.logs import read_tail
 from swarmproof.core.redaction.options import remember_secret_flags
 from swarmproof.load.startup.arguments import Answer, LocustfileInfo, Question
@@ -54,6 +54,7 @@ def check_arguments(question: Question, env: Mapping[str, str] | None = None) ->
         remember_info(files, (env or {}) if question.locustfiles else None, answer.defines)
         for secret in answer.secrets:
             remember_secret(secret)
+        remember(answer.overrides)
         remember_secret_flags(answer.secret_flags)
         return answer
     if process.returncode == system.TIMED_OUT:

@@ -192,6 +192,7 @@ class LocustFleet:
             target_pids=load.target_pids(),
             is_rehearsal=launch.is_rehearsal,
             target_options=load.target_options,
+            host_source=launch.from_settings.get("host", ""),
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []
@@ -226,7 +227,7 @@ class LocustFleet:
             "locust", commander_job(source, arguments, self._context, str(self._settings)), role, **supplies
         )
         logs = [self.commander.log_path, *(worker.log_path for worker in self._all_workers)]
-        self.output = ScriptOutput(logs if source == USER_SCRIPT else logs[:1] if role else [], say)
+        self.output = ScriptOutput(logs if source == USER_SCRIPT else logs[:1], say)
 
     def _spec(self, name: str, directory: Path, job: Job, role: Sequence[str] = (), **env: str) -> NodeSpec:
         """Describe the process for a job. Its command line has only the locustfiles and the role, for `ps`."""
@@ -363,7 +364,7 @@ class LocustFleet:
         if not (found.get("applied") or found.get("ignored") or found.get("refused")):
             return {}
         # The Locust process ignores them, because they have already gone into the plan.
-        used = {one for one in found["ignored"] if one.partition(" ")[0] in self._load.launch.from_settings}
+        used = {f"{name} ({where})" for name, where in self._load.launch.from_settings.items()}
         return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
 
     def option_warnings(self) -> list[str]:

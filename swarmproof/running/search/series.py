@@ -26,6 +26,7 @@ from swarmproof.core.exit_codes import (
 )
 from swarmproof.core.redaction import redact
 from swarmproof.faults.scheduling.schedule import FaultSpec
+from swarmproof.load.startup.script_output import HOST_MARK
 from swarmproof.records.histories.resource_notes import SEARCH_VARIABLE
 from swarmproof.records.periods import show_s
 from swarmproof.records.run_directory import (
@@ -131,6 +132,7 @@ class Series:
         try:
             remember_secret_options(self.base)
             self._preflight(faults)
+            self.say(HOST_MARK + self.base.resolved.destination)
             with shared_by_runs(self.base.plan, self.folder, self.say) as self._variables:
                 search()
             self.ending = "finished"
@@ -233,11 +235,19 @@ class Series:
         if trial.result is not None:
             self._overheads_s.append(max(0.0, trial.wall_s - load_s))
             self._pass_on_warnings(trial.result.output)
+            if not (self.trials or base.plan.target):
+                self._correct_destination(trial.result.output)
         trial.counts = is_sample(trial, may_not_start=may_not_start)
         self.trials.append(trial)
         if not trial.counts:
             raise HarnessError(trial)
         return trial
+
+    def _correct_destination(self, output: str) -> None:
+        """Only a run shows the hosts that listeners or `config-users` set."""
+        for line in re.findall(rf"^{HOST_MARK}(.*)", output, re.MULTILINE)[-1:]:
+            if line != self.base.resolved.destination:
+                self.say(HOST_MARK + line)
 
     def _pass_on_warnings(self, output: str) -> None:
         for sentence in re.findall(r"^warning: (.*)", output, re.MULTILINE):

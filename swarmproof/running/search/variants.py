@@ -23,7 +23,8 @@ from swarmproof.records.loads.profile import LoadProfile
 from swarmproof.records.loads.resolution import ends_before
 from swarmproof.records.rates import last_stage_end_s
 from swarmproof.records.run.run_info import EvidenceBounds, RunInfo
-from swarmproof.running.api.execution import OpenedPlan, for_host, open_plan, plan_file
+from swarmproof.running.api.execution import OpenedPlan, for_host, is_plan, open_plan, plan_file
+from swarmproof.running.api.locust_settings import with_settings
 from swarmproof.running.api.options import as_json
 from swarmproof.running.plan.networks import is_all_in_namespaces
 from swarmproof.running.plan.overrides import Overrides, override
@@ -57,12 +58,15 @@ class BasePlan:
     ) -> BasePlan:
         """Open any plan that `swarmproof run` takes, unless it is `opened`, and apply overrides. Raises PlanError."""
         name, written, text, folder = for_host(source, opened or open_plan(source), overrides.host)
-        plan = override(written, overrides)
+        options, launch = with_settings(
+            written, folder, overrides._asdict(), launch or {}, has_plan=is_plan(source), is_run=False
+        )
+        plan = override(written, Overrides._make(map(options.get, Overrides._fields)))
         file = plan_file(source)
         values = with_changes(read_values(text, source, file and file.parent), dump(written), dump(plan))
         if folder is not None:
             values["folder"] = str(folder.resolve())
-        return cls(name, values, plan, file, launch or {}).with_its_network()
+        return cls(name, values, plan, file, launch).with_its_network()
 
     def with_its_network(self) -> BasePlan:
         """Keep the namespaces that the plan's faults cause in all variants: the nodes may share a fixed port."""

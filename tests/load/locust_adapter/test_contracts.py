@@ -343,11 +343,15 @@ def test_parsing_is_intercepted(restore: Restore, tmp_path: Path) -> None:
 
     restore(argument_parser.LocustArgumentParser, "parse_known_args", "error")
     restore(argument_parser.LocustConfigParser, "parse")
-    parsers.intercept_parsing(parse, lambda key, _: key == "users", sys.exit)
+    parsers.intercept_parsing(parse, lambda items, _: {"users": items["users"]}, sys.exit)
     (tmp_path / "locust.conf").write_text("users = 3\nhost = ignored\n")
     parser = argument_parser.get_parser(default_config_files=[str(tmp_path / "locust.conf")])
     options = parser.parse_args([])
     assert (options.num_users, options.host, options.spawn_rate) == (3, None, 9)
+    assert parsers.setting_sources(parser) == {
+        "users": str(tmp_path / "locust.conf"),
+        "spawn-rate": "LOCUST_SPAWN_RATE",
+    }
     with pytest.raises(SystemExit, match="many"):
         parser.parse_args(["--users", "many"])
 

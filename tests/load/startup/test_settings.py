@@ -58,7 +58,7 @@ def test_a_built_in_scenario_is_what_its_plan_says(tmp_path: Path) -> None:
     settings = facts["locust_settings"]
     assert settings["applied"] == []
     assert {"tags (LOCUST_TAGS)", "users (locust.conf)", "rate (SWARMPROOF_RATE)"} <= set(settings["ignored"])
-    assert "overrides" in said
+    assert "not used" in said
     assert not facts["load"]["rate"]
 
 

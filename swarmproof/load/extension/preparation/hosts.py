@@ -19,6 +19,7 @@ from locust.env import Environment
 from swarmproof.load.extension.preparation.target_ports import listening_places
 from swarmproof.load.locust_adapter.environment.parts import options_of
 from swarmproof.load.locust_adapter.users import has_http_fixture, set_port
+from swarmproof.load.startup.host_options import address_of
 from swarmproof.load.startup.jobs import STATED_TCP_VARIABLE
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
 from swarmproof.targets.network.linked_hosts import through_links
@@ -114,6 +115,12 @@ def separate_ports(environment: Environment) -> dict[str, int | str]:
     """Class name -> its `port`, for the classes whose host is only a name."""
     classes = environment.user_classes
     return {one.__name__: _port_of(one) for one in classes if _address_of(one, environment.host or one.host).port}
+
+
+def hosts_by_class(environment: Environment) -> dict[str, str]:
+    """Class name -> the host that its users will get, for the classes that have one."""
+    hosts = {one: address_of(one, environment) or environment.host or one.host for one in environment.user_classes}
+    return {one.__name__: str(_address_of(one, host)) for one, host in hosts.items() if host and isinstance(host, str)}
 
 
 def _port_of(user_class: type) -> int | str:

@@ -11,14 +11,7 @@ from typing import Any, NoReturn
 from swarmproof.core.portable import system
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.startup import import_locust_quickly, load_without_working_directory
-from swarmproof.load.startup.arguments import (
-    TRANSLATED,
-    Answer,
-    ArgumentMistake,
-    LocustfileInfo,
-    Question,
-    sort_arguments,
-)
+from swarmproof.load.startup.arguments import Answer, ArgumentMistake, LocustfileInfo, Question, sort_arguments
 from swarmproof.load.startup.jobs import IMPORT_WITHIN_S, InspectJob
 from swarmproof.load.startup.settings import BUILT_IN, USER_SCRIPT, Settings, install
 from swarmproof.records.loads.load import LoadError
@@ -59,11 +52,7 @@ def inspect_and_exit(job: InspectJob) -> NoReturn:
 
 class _Settings(Settings):
     def __init__(self, question: Question) -> None:
-        super().__init__(BUILT_IN if question.is_built_in else USER_SCRIPT, Path(os.devnull))
-        self._also = TRANSLATED if question.reads_settings else {}
-
-    def applies(self, option: str, where: str) -> bool:
-        return option.lstrip("-").replace("_", "-") in self._also or super().applies(option, where)
+        super().__init__(BUILT_IN if question.is_built_in else USER_SCRIPT, Path(os.devnull), question.settings)
 
     def refuse(self, sentence: str) -> NoReturn:
         raise ArgumentMistake(sentence)
@@ -106,7 +95,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         options=[flag for flag in actions_by_flag(parser) if flag.startswith("--")],
         follows_rate=all(getattr(one, "follows_rate", False) is True for one in user_classes.values()),
         final_reads=declared_reads(list(user_classes.values())),
-        hosts=[one.host for one in user_classes.values() if isinstance(one.host, str)],
+        hosts={name: one.host for name, one in user_classes.items() if isinstance(one.host, str)},
         modules=used.modules(),
         opened=used.opened(),
         feeds=sorted(FEED_FILES),

@@ -12,9 +12,17 @@ from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.load.control.environment_state import COMMANDER
-from swarmproof.load.extension.preparation.hosts import UnknownPort, is_http, point_at_targets, separate_ports
+from swarmproof.load.extension.preparation.hosts import (
+    UnknownPort,
+    hosts_by_class,
+    is_http,
+    point_at_targets,
+    separate_ports,
+)
 from swarmproof.load.locust_adapter.environment.parts import options_of, runner_of
+from swarmproof.load.locust_adapter.listeners import after_listeners
 from swarmproof.load.run_settings import RunSettings
+from swarmproof.load.startup.destination import describe_hosts
 from swarmproof.load.startup.host_options import address_of
 from swarmproof.load.startup.jobs import PlanContext
 from swarmproof.load.startup.plan_context import IS_HOST_FIXED
@@ -36,6 +44,22 @@ def apply_plan_at_init(context: PlanContext, refuse: Callable[[str], None]) -> N
         options = environment.parsed_options
         hosts = {user.__name__: user.host for user in environment.user_classes}
         replace(RunSettings.of(options), hosts=hosts, ports=separate_ports(environment)).store(options)
+
+
+def announce_destination(context: PlanContext) -> None:
+    """Say where the load goes before any setup runs, and again if a listener or the start form changes that."""
+    first: dict[str, str] | None = None
+    latest = ""
+
+    def announce(environment: Environment, **_: Any) -> None:
+        nonlocal first, latest
+        hosts = hosts_by_class(environment)
+        first = hosts if first is None else first
+        if (line := describe_hosts(hosts, context.host_source if hosts == first else "")) != latest:
+            announce_host(latest := line)
+
+    after_listeners(events.init, announce)
+    after_listeners(events.test_start, announce)
 
 
 def apply_plan(

@@ -98,7 +98,8 @@ def _base_plan(contents: Contents, given: Path | None) -> BasePlan:
     ).to_json()
     restored, values = values, with_changes(values, redact_data(dump(written)), ran)
     values["load"]["locustfile"] = _located(values["load"]["locustfile"], values.get("folder"), origin.cwd)
-    launch = {"classes": list(origin.classes), "passed": origin.passed_without_outputs()}
+    # The stored plan has what the run took from Locust's settings. Those of today must not add a host.
+    launch = {"classes": list(origin.classes), "passed": origin.passed_without_outputs(), "from_settings": {}}
     _refuse_redacted(newly_redacted(restored, values | {"arguments": launch["passed"]}))
     plan = parse_plan(dump_toml(values), RUN_JSON)
     find_locustfiles(plan.load.locustfile, plan.folder_from(None))

@@ -186,10 +186,9 @@ def test_the_load_reaches_the_target_and_not_the_server_that_the_classes_name(wo
             real.accept()
     assert done.returncode == 0, done.stdout + done.stderr
     assert set((tmp_path / "received").read_text()) == {"M", "G"}
-    assert sorted(line.split()[1] for line in done.stdout.splitlines() if line.startswith("host  ")) == [
-        "Grpc:",
-        "Mqtt:",
-    ]
+    *changes, destination = (line for line in done.stdout.splitlines() if line.startswith("host  "))
+    assert sorted(line.split()[1] for line in changes) == ["Grpc:", "Mqtt:"]
+    assert "127.0.0.1" in destination
 
 
 @pytest.mark.parametrize(("fixture", "scheme"), [("session", "http"), ("fastsession", "http"), ("redis", "tcp")])

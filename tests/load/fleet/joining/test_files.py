@@ -75,7 +75,7 @@ class U(locust.User):
     info = inspect_locustfile([Path("locustfile.py").absolute()])
     packed = bundle(info=info)
     assert names(packed) == {"project/locustfile.py", "lib/helper.py", "project/bodies/a"}
-    assert (packed.cwd, packed.import_path, info.hosts) == ("project", ["lib"], ["http://web"])
+    assert (packed.cwd, packed.import_path, [*info.hosts.values()]) == ("project", ["lib"], ["http://web"])
 
 
 @pytest.mark.parametrize("extra", [(), (".",), ("**",)])
