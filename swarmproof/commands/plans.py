@@ -30,6 +30,7 @@ from swarmproof.commands.options import (
     say,
 )
 from swarmproof.commands.search import repeat_run
+from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
 lazy from swarmproof.commands.run_arguments import read_arguments
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.running.api.execution import open_plan, request_for
@@ -98,7 +99,7 @@ def run(
     ] = 0,
     master_bind_host: Annotated[
         str, typer.Option(metavar="HOST", help="The address on which the master listens for workers.")
-    ] = "127.0.0.1",
+    ] = DEFAULT_BIND_HOST,
     master_bind_port: Annotated[
         int | None, typer.Option(min=1, max=65535, metavar="PORT", help="The master's port; default 5557.")
     ] = None,

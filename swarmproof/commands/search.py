@@ -24,6 +24,7 @@ from swarmproof.commands.options import (
     Tolerate,
     Workers,
 )
+from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
 lazy from swarmproof.records.periods import parse_duration_s
 lazy from swarmproof.running.api.execution import is_plan, open_plan
 lazy from swarmproof.running.api.locust_settings import with_settings
@@ -49,7 +50,7 @@ SHRINK_BUDGET = "20m"
 DEFAULT_MAX_DISK = "1GB"
 
 #: Of `run`. They are left out of the command that a report shows.
-_DEFAULTS = (("expect_workers", 0), ("master_bind_host", "127.0.0.1"))
+_DEFAULTS = (("expect_workers", 0), ("master_bind_host", DEFAULT_BIND_HOST))
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print the result as JSON; progress goes to standard error.")]
 

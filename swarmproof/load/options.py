@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
+from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.startup.host_options import offer_further_hosts as offer_further_hosts  # noqa: PLC0414
 from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.startup.target_options import options_of_targets
-from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.loads.load import MAX_ITERATIONS
@@ -460,5 +460,5 @@ def _register(parser: Any, **_: Any) -> None:
         )
 
 
-guard_web_ui()
+protect_ports()
 update_clock_at_init()

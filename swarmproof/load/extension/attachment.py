@@ -6,21 +6,17 @@ Locust's reports. `conclusion.claims` decides which tests are recorded.
 """
 
 import atexit
-import logging
-import os
 import sys
 import warnings
 from typing import Any
 
-import gevent
 import gevent.resolver.thread  # gevent would import these two in the first request to a host name
-import gevent.threadpool
+import gevent.threadpool  # noqa: F401
 from locust import events
 from locust.env import Environment
 from locust.runners import WorkerRunner
 
 from swarmproof.core.details import ask_for_details
-from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.portable import system
 from swarmproof.core.portable.text import escape_unencodable
 from swarmproof.load.control import fast_requests, optimizations
@@ -39,11 +35,10 @@ from swarmproof.load.extension.processes.attached import EXTENSION
 from swarmproof.load.extension.processes.master import Commander
 from swarmproof.load.extension.processes.worker import Worker
 from swarmproof.load.fleet.joining.admission import admit_workers
-from swarmproof.load.fleet.joining.channel import secure_channel
 from swarmproof.load.fleet.joining.introduction import introduce_workers
+from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.attempts.sockets import wrap_connects
 from swarmproof.load.locust_adapter.channel.surrogates import escape_surrogates_in_messages
-from swarmproof.load.locust_adapter.environment.parts import web_ui_of
 from swarmproof.load.locust_adapter.html_report import extend_html_report
 from swarmproof.load.locust_adapter.http_clients.unreadable_bodies import report_unreadable_bodies
 from swarmproof.load.locust_adapter.late_join import before_worker_connects, hold_spawning_until_init
@@ -63,10 +58,7 @@ from swarmproof.load.own_options import add_own_options, own_option
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.setups.sharing import ValueReceiver
 from swarmproof.load.startup import labels, thresholds, tolerances
-from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.targets.runtime.lost_output import flush_or_drop
-
-logger = logging.getLogger("swarmproof.fleet")
 
 
 def _add_options(parser: Any) -> None:
@@ -141,25 +133,16 @@ def _on_init(environment: Environment, **_: Any) -> None:
 
 
 def _extend_web_ui(extension: Commander) -> None:
-    from swarmproof.load.web import attach, login
+    from swarmproof.load.web import attach
     from swarmproof.load.web.live_run import Live
 
     attach(extension.environment, Live(extension))
-
-    def check_login() -> None:  # when all listeners of init have run: a locustfile may bring a login of its own
-        if sentence := login.problem(web_ui_of(extension.environment)):
-            logger.error("%s", sentence)
-            logging.shutdown()
-            # Nothing has begun yet; a gentle end would let the web server start meanwhile, and complain.
-            os._exit(EXIT_HARNESS)
-
-    gevent.spawn(check_login)
 
 
 escape_unencodable()
 system.request_precise_timers()
 warnings.filterwarnings("ignore", "libuv only supports millisecond")  # of our short waits, but shown as the script's
-secure_channel()
+protect_ports()
 admit_workers(needs_records)
 introduce_workers(is_extended)
 hold_spawning_until_init()
@@ -168,7 +151,6 @@ escape_locust_csv()
 interrupt_in_main_greenlet()
 forward_sigterm_to_forks()
 add_own_options(_add_options)
-guard_web_ui()
 keep_monitor_running()
 wrap_connects()
 escape_surrogates_in_messages()

@@ -32,20 +32,18 @@ from swarmproof.load.feeds.queues.queue import FeedQueue
 from swarmproof.load.feeds.returning import COMING, GIVEN_BACK, INQUIRY, ReturningSource
 from swarmproof.load.feeds.rows import Format, Rows, SetupRows
 from swarmproof.load.feeds.sharing import ROWS, WANTED, Asker, Supply
-from swarmproof.load.fleet.joining.channel import secure_channel
+from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.locust_adapter.runtime.owners import follow_owners
 from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.setups.values import decode, hide_secrets
 from swarmproof.load.startup.used_files import FEED_FILES
-from swarmproof.load.web_guard import guard_web_ui
 from swarmproof.records.storage.values import read_json
 from swarmproof.records.tracking.user_life import note_row
 
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 
-guard_web_ui()
-secure_channel()
+protect_ports()
 update_clock_at_init()
 
 

@@ -1,6 +1,7 @@
 """What must happen in `locust` before it reads its options, and so before it imports the locustfile.
 
 `locust.conf` is read like every other file of a user, and `locust -f FILE --help` shows the options that FILE brings.
+A locustfile that imports any part of swarmproof gets protected ports, even if that part is not the extension.
 
 What comes that early is gevent: when a program has it patch the standard library, it calls whom a distribution names as
 an entry point (`gevent.plugins.monkey.did_patch_all` in pyproject.toml). That is `prepare`. It does nothing unless the
@@ -11,13 +12,17 @@ A Locust that does these things in another way reads its files itself, and shows
 
 import sys
 from collections.abc import Sequence
+from importlib import import_module
 from types import ModuleType
 from typing import Any, Final
 
 lazy from swarmproof.load.locust_adapter.parsers import decode_config_files
+lazy from swarmproof.load.locust_adapter.startup import after_script_imports_us
 
 #: What Locust tries to import when the rest of it is there.
 _LAST_IMPORT: Final = "locust_plugins"
+#: As an entry point, this module starts one of a higher layer.
+_PORTS: Final = "swarmproof.load.fleet.listening"
 
 
 def prepare(_event: object) -> None:
@@ -46,6 +51,8 @@ class _WaitForPlugins:
         if name == _LAST_IMPORT:
             sys.meta_path.remove(self)
             decode_config_files()
+            if "locust.main" in sys.modules:
+                after_script_imports_us(lambda: import_module(_PORTS).protect_ports())
             if self._wants_help:
                 _import_locustfiles_first()
 

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module, metadata
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from swarmproof.core.quick_imports import without_collections
@@ -53,6 +54,29 @@ def load_without_working_directory() -> None:
             return load(path)
         finally:
             os.chdir(here)
+
+
+def after_script_imports_us(listener: Callable[[], None]) -> None:
+    """Call `listener` when Locust has loaded a locustfile that imports swarmproof, whichever part of it.
+
+    The package cannot notice that itself: gevent has imported it before, for `locust_help`.
+    """
+
+    @around(import_module("locust.main"), "load_locustfile")
+    def load_and_look(load: Function, path: str) -> Any:
+        before = sys.modules.copy()
+        loaded = load(path)
+        after = sys.modules.copy()
+        if any(_shows_import(name, module) for name, module in after.items() if module is not before.get(name)):
+            listener()
+        return loaded
+
+
+def _shows_import(name: str, module: object) -> bool:
+    """Whether a module is ours, or has the package among its globals. A module that loads on use is not touched."""
+    if name.startswith("swarmproof."):
+        return True
+    return type(module) is ModuleType and any(value is sys.modules["swarmproof"] for value in vars(module).values())
 
 
 def wrap_logging_setup(setup: Callable[..., None]) -> None:

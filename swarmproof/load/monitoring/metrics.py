@@ -403,7 +403,7 @@ def serve(of: Run) -> MetricsServer | None:
         path = f"{(getattr(options, 'web_base_path', '') or '').rstrip('/')}/metrics"
         headers = {"Content-Type": CONTENT_TYPE_PLAIN_0_0_4}
         view = web_ui.auth_required_if_enabled(lambda: (scrape(registry), headers))
-        app_of(web_ui).add_url_rule(path, "metrics", view)
+        app_of(web_ui).add_url_rule(path, "metrics", view, provide_automatic_options=False)
     text = metrics_port(environment)
     if not text:
         return None

@@ -4,13 +4,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
 from swarmproof.targets.runtime.errors import TargetError
-from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 from swarmproof.targets.runtime.sockets.ports import is_free
 
 #: Locust's own default, so that `locust --worker` needs no port.
 MASTER_PORT: Final = 5557
-EVERY_INTERFACE: Final = ("*", "", "0.0.0.0", "::")
 
 
 @dataclass(frozen=True)
@@ -19,9 +18,9 @@ class Launch:
 
     #: Workers that the user starts, in addition to those of the plan.
     expect_workers: int = 0
-    master_bind_host: str = LOOPBACK
+    master_bind_host: str = DEFAULT_BIND_HOST
     master_bind_port: int | None = None
-    web_host: str = LOOPBACK
+    web_host: str = DEFAULT_BIND_HOST
     web_port: int | None = None
     #: The arguments of the `locust` command that started the main job; None for `swarmproof run`.
     arguments: Sequence[str] | None = None
@@ -61,7 +60,7 @@ class Launch:
         """Refuse addresses that Locust could not listen on, before anything is started. Errors: TargetError."""
         if self.expect_workers or (workers and self.master_bind_port):
             _check_address("--master-bind", self.master_bind_host, self.master_port)
-        elif self.master_bind_host != LOOPBACK or self.master_bind_port:
+        elif self.master_bind_host != DEFAULT_BIND_HOST or self.master_bind_port:
             needed = "--master" if self.is_main_job else "--expect-workers"
             raise TargetError(f"--master-bind-host and --master-bind-port are for workers that you start; add {needed}")
         if web and self.web_port:

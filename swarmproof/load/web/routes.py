@@ -28,7 +28,6 @@ from swarmproof.load.locust_adapter.output import edit_template_arguments, error
 from swarmproof.load.locust_adapter.web.application import wrap_view
 from swarmproof.load.monitoring.page_work import in_slices
 from swarmproof.load.own_options import is_planned
-from swarmproof.load.web import login
 from swarmproof.load.web.form_fields import describe_form, form_actions
 from swarmproof.load.web.form_values import StartForm
 from swarmproof.load.web.live_run import Live
@@ -37,6 +36,7 @@ from swarmproof.load.web.panels import PANELS, chart_faults, verdict_panel
 from swarmproof.load.web.start_form import SwarmGate
 from swarmproof.load.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
 from swarmproof.load.web.view import view
+from swarmproof.load.web_guard.login import is_let_in
 from swarmproof.records.examples.logs import read_example_logs
 from swarmproof.records.marks import MarkError, mark_now
 from swarmproof.records.periods import parse_duration_s
@@ -128,10 +128,7 @@ def attach(environment: Environment, live: Live) -> None:
             {"href": "./swarmproof/report", "title": "Open the run report"},
         ],
     }
-    blueprint = _blueprint(environment, live, base)
-    if web_ui.web_login:
-        login.install(web_ui, blueprint, base)
-    app_of(web_ui).register_blueprint(blueprint)
+    app_of(web_ui).register_blueprint(_blueprint(environment, live, base))
 
     _prepare_for_load(app_of(web_ui), runner_of(environment))
     reuse_form_options(lambda: live.is_starting or live.is_loading)
@@ -156,6 +153,8 @@ def attach(environment: Environment, live: Live) -> None:
 
     @app_of(web_ui).after_request
     def extend(response: Response) -> Response:
+        if request.endpoint not in (_STATISTICS, "locust.index") or not is_let_in(web_ui):
+            return response  # a script's own refusal may be JSON or a page too
         if request.endpoint == _STATISTICS and response.is_json:
             return _with_tabs(response, live)
         if request.endpoint == "locust.index" and response.status_code == 200:
@@ -193,7 +192,7 @@ def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
         def add(handler: Callable[..., Response]) -> None:
             respond = functools.partial(_respond, in_slices()(handler) if method == "GET" else handler)
             guarded = web_ui_of(environment).auth_required_if_enabled(respond)
-            blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method])
+            blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method], provide_automatic_options=False)
 
         return add
 

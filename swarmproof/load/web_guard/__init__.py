@@ -1,8 +1,7 @@
-"""The guard before Locust's web UI: `origins` decides who may send a request, and `forms` what it may set.
+"""The guard before Locust's web UI: `origins` and `login` decide who may send a request, and `forms` what it may set.
 
-It is installed by the extension and by our user classes and feeds, which can be imported without the extension.
-
-It wraps the whole web application, so it also covers the routes of a locustfile or a later Locust.
+It works without the extension. `origins` wraps the whole web application, so it also covers the routes of a
+locustfile or a later Locust.
 """
 
 import functools
@@ -15,7 +14,7 @@ from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.web.application import wrap_application
 from swarmproof.load.locust_adapter.web.host_check import remove_host_check, remove_host_option
 from swarmproof.load.own_options import add_own_options, has_own_options
-from swarmproof.load.web_guard import forms, origins
+from swarmproof.load.web_guard import forms, login, origins
 
 
 @functools.cache
@@ -33,3 +32,5 @@ def _on_init(environment: Environment, **_: Any) -> None:
         wrap_application(web_ui.app, lambda application: origins.guarded(application, environment.parsed_options))
         origins.allow(environment.parsed_options, remove_host_check(web_ui))
         forms.restrict(web_ui)
+        if web_ui.web_login:
+            login.install(web_ui)  # last, so that its hook is the first

@@ -31,7 +31,7 @@ _MAX_QUOTED_CHARS: Final = 100
 
 
 def restrict(web_ui: WebUI) -> None:
-    """Check both routes before any other hook of the application sees their fields."""
+    """Check both routes before any other hook of the application, except the login, sees their fields."""
     app, options = app_of(web_ui), ScriptOptions(web_ui.environment)
     locust_swarm = app.view_functions["locust.swarm"]
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
-from swarmproof.core.fleet_key import KEY_VARIABLE, key_environment
+from swarmproof.core.fleet_key import key_environment
 from swarmproof.core.redaction import environment_for_children
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE, RELAY_VARIABLE, SENT_SECRETS
@@ -27,6 +27,7 @@ from swarmproof.load.fleet.joining.messages import SUPPLIES_VARIABLE, Supplies
 from swarmproof.load.locust_adapter.runtime import optimizations
 from swarmproof.load.own_options import PREFIX
 from swarmproof.load.startup import host_table
+from swarmproof.load.startup.bind_hosts import MASTER_NOTICE, WEB_NOTICE, from_here
 from swarmproof.load.startup.jobs import (
     LOCUST_PROGRAM,
     Job,
@@ -36,7 +37,7 @@ from swarmproof.load.startup.jobs import (
     RolesJob,
     job_environment,
 )
-from swarmproof.load.startup.launch import EVERY_INTERFACE, Launch
+from swarmproof.load.startup.launch import Launch
 from swarmproof.load.startup.plan_options import goes_to_swarmproof, pack
 from swarmproof.load.startup.script_output import MARK, ScriptOutput
 from swarmproof.load.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
@@ -50,7 +51,6 @@ from swarmproof.running.launcher.last_words import TRACEBACK_LINES, end_of_trace
 from swarmproof.running.launcher.remote_workers import RemoteJob, RemoteWorker
 from swarmproof.running.launcher.scenarios import is_built_in
 from swarmproof.running.launcher.spare import SpareFirst, discard_spare
-from swarmproof.targets.base import LOOPBACK
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, NodeSpec
 from swarmproof.targets.runtime.own_python import own_environment, own_program
@@ -116,10 +116,6 @@ class Load:
     @property
     def locustfiles(self) -> Sequence[Path]:
         return self.files or [self.scenario]
-
-
-def _from_here(bind_host: str) -> str:
-    return LOOPBACK if bind_host in EVERY_INTERFACE else bind_host
 
 
 def _typed(launch: Launch, *without: str) -> list[str]:
@@ -213,7 +209,7 @@ class LocustFleet:
             if source == USER_SCRIPT and "host" in self._hosts:  # for listeners of `init`, as with Locust's --processes
                 of_worker += ["--host", self._hosts["host"]]
             job = LoadJob(source, of_worker, self._context)
-            worker = ["--worker", "--master-host", _from_here(host), "--master-port", str(port)]
+            worker = ["--worker", "--master-host", from_here(host), "--master-port", str(port)]
             names = [f"locust-worker-{number + 1}" for number in range(load.workers)]
             if launch.expect_workers and key_environment():
                 supplies[SUPPLIES_VARIABLE] = json.dumps(self._supplies(job))
@@ -296,15 +292,15 @@ class LocustFleet:
         discard_spare()
         if self._load.launch.expect_workers:
             self._invite_workers()
+        if self.web_address and is_loopback(self._load.launch.web_host):
+            self._say(WEB_NOTICE)
 
     def _invite_workers(self) -> None:
         load, launch = self._load, self._load.launch
         waiting = "1 worker; start it" if launch.expect_workers == 1 else f"{launch.expect_workers} workers; start each"
         self._say(f"waiting for {waiting} with: {worker_command(launch.master_bind_host, launch.master_port)}")
-        if not (key_environment() or is_loopback(launch.master_bind_host)):
-            self._say(f"anyone who reaches that port can join; set {KEY_VARIABLE} on both sides to prevent that")
         if is_loopback(launch.master_bind_host):
-            self._say("the master listens on loopback; workers on other machines need --master-bind-host")
+            self._say(MASTER_NOTICE)
         elif loopback_ports([*load.hosts.values(), *load.targets]):
             self._say(f"warning: the targets are on loopback, which workers on other machines cannot reach; {ADVICE}")
 
@@ -427,7 +423,7 @@ class LocustFleet:
         if load.web_port is not None:
             arguments += ["--web-host", load.launch.web_host, "--web-port", str(load.web_port)]
             base = load.options.get("web_base_path", "")
-            self.web_address = f"http://{_from_here(load.launch.web_host)}:{load.web_port}{base}"
+            self.web_address = f"http://{from_here(load.launch.web_host)}:{load.web_port}{base}"
         else:
             arguments += ["--headless", "--only-summary"]
         if load.iterations:

@@ -119,6 +119,7 @@ def test_every_option_of_locust_arrives_or_is_refused_by_name(flag: str) -> None
 )
 def test_the_script_gets_what_locust_would_give_it(line: str, for_locust: str) -> None:
     expected = vars(scripts_parser(with_ours=False).parse_args(shlex.split(for_locust or line)))
+    expected |= {"master_bind_host": "127.0.0.1", "web_host": "127.0.0.1"}  # Locust would listen on all addresses
     found = vars(sort(line)[1])
     assert {name: found[name] for name in expected} == expected
 

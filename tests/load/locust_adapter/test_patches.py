@@ -48,6 +48,7 @@ WRAPPED = {
     "locust.html": "render_template_from",
     "locust.rpc.protocol.Message": "serialize",
     "locust.rpc.zmqrpc.BaseSocket": "__init__",
+    "locust.rpc.zmqrpc.Server": "__init__",
     "locust.runners.MasterRunner": "handle_message",
     "locust.runners.Runner": "log_exception monitor_cpu_and_memory spawn_users",
     "locust.runners.WorkerRunner": "__init__ connect_to_master handle_message",
@@ -135,7 +136,7 @@ REPLACED = {
     "test_start": "fire",
     "user": "_taskset_instance on_stop run",
     "view_functions": "[]",
-    "web_ui": "_cancel_run_time_timer update_template_args",
+    "web_ui": "_cancel_run_time_timer start update_template_args",
     "worker": "handle_message start_worker",
 }
 #: The same on the path of a request, where the adapter assigns directly to save a call.

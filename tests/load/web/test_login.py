@@ -1,10 +1,7 @@
 """Plain Locust with the extension: under a base path, behind a login, without a supervisor."""
 
 import json
-import os
 import re
-import subprocess
-import sys
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -15,9 +12,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from tests.load.extension.test_extension import SCENARIO, free_port, locust
+from tests.load.extension.test_extension import free_port, locust
 from tests.support.browser import chromium, keep, nameless, too_faint
-from tests.support.processes import ROOT, wait_until
+from tests.support.processes import wait_until
 
 PASSWORD = "tell nobody"
 BASE = "/load/tests"
@@ -127,19 +124,3 @@ def test_the_page_says_why_a_test_cannot_begin(tmp_path: Path) -> None:
         page.request.post(f"{address}/swarm", form={"user_count": "2", "spawn_rate": "2"})
         expect(page.locator("#summary")).to_contain_text("already contains a run")
     assert list(earlier.parent.iterdir()) == [earlier]
-
-
-@pytest.mark.extended
-def test_a_login_without_a_password_is_refused_with_the_remedy(tmp_path: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "-m", "locust", "-f", str(SCENARIO), "--web-login", "--web-port", str(free_port())],
-        cwd=tmp_path,
-        env={**os.environ, "PYTHONPATH": str(ROOT), "SWARMPROOF_WEB_PASSWORD": "  "},
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
-    assert done.returncode == 3, done.stderr
-    assert "set SWARMPROOF_WEB_PASSWORD in the environment" in done.stderr
-    assert "Traceback" not in done.stderr

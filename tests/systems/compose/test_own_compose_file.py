@@ -248,6 +248,13 @@ def test_the_form_cannot_send_the_load_away_from_the_faults(stack: None) -> None
     assert (reply["success"], "--kv-host" in reply["message"]) == (False, True)
 
 
+def test_the_master_warns_once_about_each_address_that_it_names(stack: None) -> None:
+    eventually(lambda: len(workers(0)) == 2, "two workers")
+    eventually(lambda: "--web-login" in compose("logs", "master"), "the warning about the web UI")
+    log = compose("logs", "master")
+    assert (log.count("SWARMPROOF_FLEET_KEY"), log.count("--web-login"), log.count("on loopback")) == (1, 1, 0)
+
+
 def test_control_needs_the_secret_and_nobody_has_privileges(stack: None) -> None:
     before = pids()
     assert "secret" in docker("exec", "own-f00d-1", "python", "-c", WITHOUT_SECRET)

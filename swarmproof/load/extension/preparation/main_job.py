@@ -25,7 +25,6 @@ from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.lost_output import flush_or_drop
 from swarmproof.targets.runtime.own_python import own_environment, own_program
 from swarmproof.targets.runtime.platform_support import require_unix
-from swarmproof.targets.runtime.sockets.loopback import LOOPBACK
 
 SUPERVISOR: Final = "swarmproof.commands.main_job"
 _PLAN: Final = "main.toml"
@@ -47,8 +46,7 @@ def hand_over_to_supervisor(users: Sequence[Any], folder: Path | None = None) ->
         return
     _prefer_own_locustfile()
     parser = get_parser()
-    # Locust would listen on every interface, and the web UI can kill processes.
-    parser.set_defaults(master_bind_host=LOOPBACK, web_host=LOOPBACK, web_port=None, master_bind_port=None)
+    parser.set_defaults(web_port=None, master_bind_port=None)
     parser.set_defaults(**dict.fromkeys(_host_options(users)))
     if any(word.partition("=")[0] == "--fault" for word in sys.argv):
         _refuse("plain `locust` has no --fault; add a [[fault]] table to locustfiles/main.toml")

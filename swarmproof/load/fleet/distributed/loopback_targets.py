@@ -18,7 +18,7 @@ ADVICE: Final = "start the workers on the master's machine, or load an address t
 
 def is_loopback(host: str) -> bool:
     try:
-        return ipaddress.ip_address(host).is_loopback
+        return ipaddress.ip_address(host.strip("[]")).is_loopback
     except ValueError:
         return host == "localhost"
 

@@ -7,7 +7,8 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from swarmproof.core.portable.text import shell_command
-from swarmproof.load.startup.launch import EVERY_INTERFACE, MASTER_PORT
+from swarmproof.load.startup.bind_hosts import EVERY_INTERFACE
+from swarmproof.load.startup.launch import MASTER_PORT
 from swarmproof.targets.runtime.errors import TargetError
 
 

@@ -2,12 +2,12 @@
 
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 import zmq
 from locust import argument_parser
-from locust.rpc.zmqrpc import BaseSocket
+from locust.rpc.zmqrpc import BaseSocket, Server
 from locust.runners import MasterRunner, Runner, WorkerRunner
 from locust.util import exception_handler
 
@@ -26,6 +26,21 @@ def prepare_sockets(prepare: Callable[[Any], None]) -> None:
     def create_and_prepare(create: Function, self: Any, *arguments: Any, **named: Any) -> None:
         create(self, *arguments, **named)
         prepare(self.socket)
+
+
+def listen_on_ipv6_loopback() -> None:
+    """Make a master that listens on 127.0.0.1 listen on ::1 too.
+
+    Where `localhost` has both addresses, a worker's ZeroMQ tries only ::1. That worker may be plain Locust.
+    """
+
+    @around(Server, "__init__")
+    def bind_both(bind: Function, self: Any, host: str, port: int) -> None:
+        bind(self, host, port)
+        if host in ("127.0.0.1", "0.0.0.0"):
+            with suppress(zmq.ZMQError):  # the machine may have no IPv6
+                self.socket.ipv6 = True
+                self.socket.bind(f"tcp://[::1]:{self.port}")
 
 
 def around_download(context_of: Callable[[str, int], AbstractContextManager[object]]) -> None:

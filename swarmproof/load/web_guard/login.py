@@ -5,21 +5,18 @@ set): a command line can be read by everybody on the machine. A locustfile with 
 """
 
 import hmac
-import logging
 import os
 import secrets
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import gevent
-from flask import Blueprint, Response, redirect, request, session, url_for
-from flask_login import UserMixin, login_user  # type: ignore[import-untyped]
+from flask import Response, redirect, request, session, url_for
+from flask_login import UserMixin, current_user, login_user  # type: ignore[import-untyped]
 
 from swarmproof.load.locust_adapter.environment.parts import app_of
 
 if TYPE_CHECKING:
     from locust.web import WebUI
-
-logger = logging.getLogger("swarmproof.fleet")
 
 PASSWORD_VARIABLE: Final = "SWARMPROOF_WEB_PASSWORD"
 USER_VARIABLE: Final = "SWARMPROOF_WEB_USER"
@@ -27,6 +24,8 @@ DEFAULT_USER: Final = "swarmproof"
 
 #: A wrong password costs so much: guessing is slow, and other requests are served meanwhile.
 WRONG_COSTS_S: Final = 1.0
+#: Our hooks read the forms of these routes, and may answer. Locust checks the login only afterwards, in the view.
+_HOOKED: Final = ("locust.swarm", "locust.update_user")
 
 
 class _Person(UserMixin):  # type: ignore[misc]
@@ -34,8 +33,22 @@ class _Person(UserMixin):  # type: ignore[misc]
         self.id = name
 
 
-def install(web_ui: WebUI, blueprint: Blueprint, base: str) -> None:
-    """Make the login work with the password of the environment; nothing when there is none."""
+def install(web_ui: WebUI) -> None:
+    """Check the login before all hooks that the application has so far, and accept the environment's password."""
+
+    def require_login() -> Any:
+        return web_ui.login_manager.unauthorized() if request.endpoint in _HOOKED and not is_let_in(web_ui) else None
+
+    app_of(web_ui).before_request_funcs.setdefault(None, []).insert(0, require_login)
+    _accept_password(web_ui)
+
+
+def is_let_in(web_ui: WebUI) -> bool:
+    """Whether the sender of this request has logged in, or need not. Flask-Login would also let any OPTIONS in."""
+    return not web_ui.web_login or bool(app_of(web_ui).config.get("LOGIN_DISABLED") or current_user.is_authenticated)
+
+
+def _accept_password(web_ui: WebUI) -> None:
     password = os.environ.get(PASSWORD_VARIABLE, "").strip()
     name = os.environ.get(USER_VARIABLE, "") or DEFAULT_USER
     if not password:
@@ -44,9 +57,10 @@ def install(web_ui: WebUI, blueprint: Blueprint, base: str) -> None:
         app_of(web_ui).secret_key = secrets.token_hex(32)  # signs the cookie; signed out when the process ends
     app_of(web_ui).config["SESSION_COOKIE_SAMESITE"] = "Lax"
     web_ui.login_manager.user_loader(lambda known: _Person(name) if known == name else None)
+    base = (getattr(web_ui.environment.parsed_options, "web_base_path", "") or "").rstrip("/")
     web_ui.auth_args = {**web_ui.auth_args, "username_password_callback": f"{base}/swarmproof/login"}
 
-    @blueprint.post("/swarmproof/login")
+    @app_of(web_ui).post(f"{base}/swarmproof/login", endpoint="swarmproof.sign_in", provide_automatic_options=False)
     def sign_in() -> Response:
         given_name = request.form.get("username", "").encode()
         given_password = request.form.get("password", "").encode()
@@ -62,7 +76,7 @@ def install(web_ui: WebUI, blueprint: Blueprint, base: str) -> None:
 
 def problem(web_ui: WebUI) -> str:
     """What is missing for --web-login to let anybody in, as a sentence; "" when nothing is."""
-    if not web_ui.web_login or web_ui.login_manager.user_callback is not None:
+    if not web_ui.web_login or web_ui.login_manager.user_callback or web_ui.login_manager.request_callback:
         return ""
     return (
         f"--web-login needs a password: set {PASSWORD_VARIABLE} in the environment "
