@@ -25,7 +25,8 @@ Run = Annotated[
     Path | None, typer.Option("--run", metavar="RUN_DIR", help="The run to control; by default the newest.")
 ]
 Markdown = Annotated[
-    Path | None, typer.Option("--markdown", metavar="FILE", help="Also write a Markdown summary, for CI.")
+    Path | None,
+    typer.Option("--markdown", metavar="FILE", help="Also write a Markdown summary for CI, without bodies."),
 ]
 Host = Annotated[
     str | None,

@@ -13,7 +13,7 @@ from swarmproof.report.comparison.several_html import comparison_page, trend_pag
 from swarmproof.report.comparison.several_text import comparison_lines, trend_lines
 from swarmproof.report.comparison.trend_of_runs import trend_of
 from swarmproof.report.contents import read_contents
-from swarmproof.report.markdown import comparison_markdown, run_markdown
+from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
 from swarmproof.report.outcome import write_reports
 from swarmproof.report.text.lines import labelled
 from swarmproof.report.text.printer import Printer
@@ -109,6 +109,7 @@ def compare_runs(
 
 def _write(path: Path, text: str, option: str = "--html") -> None:
     try:
-        write_atomically(path, text)
+        write = write_markdown if option == "--markdown" else write_atomically
+        write(path, text)
     except OSError as error:
         raise RunDirectoryError(f"cannot write {path}: {error.strerror}; choose another with {option}") from error

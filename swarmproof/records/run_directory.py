@@ -184,10 +184,21 @@ def slug_of(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "run"
 
 
+def make_ignored_folder(path: Path) -> None:
+    """Create a folder for runs that git ignores, since they hold replies and logs. An existing one is left as it is."""
+    try:
+        path.mkdir(parents=True)
+    except FileExistsError:
+        if not path.is_dir():
+            raise
+    else:
+        (path / ".gitignore").write_text("# Created by swarmproof: runs hold replies and logs.\n*\n", "utf-8")
+
+
 def new_folder(root: Path, name: str) -> Path:
     """Make ``root/<time>-<name>``. Errors: RunDirectoryError."""
     with _creating_under(root):
-        root.mkdir(parents=True, exist_ok=True)
+        make_ignored_folder(root)
         return _make_unique(root, f"{time.strftime('%Y%m%d-%H%M%S')}-{slug_of(name)}")
 
 

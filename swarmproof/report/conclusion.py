@@ -38,7 +38,7 @@ from swarmproof.report.result import Result
 from swarmproof.report.text.console import print_report
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.text.progress_bar import progress_bar
-lazy from swarmproof.report.markdown import run_markdown
+lazy from swarmproof.report.markdown import run_markdown, write_markdown
 
 
 @dataclass(frozen=True)
@@ -103,10 +103,11 @@ def judge_and_publish(
     contents.problems = problems
     if verdict is None or unstored:
         contents.verdict = redact_data(verdict.to_json()) if verdict else {}
-    if failed := _write_reports(contents, markdown):
+    if failed := _write_reports(contents) or _write_summary(contents, markdown):
         problems += failed
         _store(run, verdict, problems)  # the files that can be written must show this harness error too
-        _write_reports(contents, markdown)
+        _write_reports(contents)
+        problems += [problem for problem in _write_summary(contents, markdown) if problem not in problems]
     for problem in problems:
         if printer.quiet or problem not in (contents.info.unexpected_deaths or ()):  # printed when it happened
             printer.error(problem)
@@ -125,7 +126,7 @@ def _store(run: RunDirectory, verdict: Verdict | None, problems: Sequence[str]) 
     return failed
 
 
-def _write_reports(contents: Contents, markdown: Path | None) -> list[str]:
+def _write_reports(contents: Contents) -> list[str]:
     """Returns a sentence for each file that could not be written. The small ones go first, for a nearly full disk."""
     run, failed = contents.run, list[str]()
     with _noting_errors(failed, f"{JUNIT_XML} into {run.path}"):
@@ -135,9 +136,15 @@ def _write_reports(contents: Contents, markdown: Path | None) -> list[str]:
             write_atomically(junit, render_junit(contents))
     with _noting_errors(failed, f"{REPORT_HTML} into {run.path}"):
         write_html(run, contents)
+    return failed
+
+
+def _write_summary(contents: Contents, markdown: Path | None) -> list[str]:
+    """Write the file of `--markdown`. Call it last: what is appended to a step summary cannot be corrected."""
+    failed = list[str]()
     if markdown is not None:
         with _noting_errors(failed, str(markdown), "; choose another with --markdown"):
-            write_atomically(markdown, run_markdown(contents))
+            write_markdown(markdown, run_markdown(contents))
     return failed
 
 

@@ -1,20 +1,30 @@
-"""junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name."""
+"""junit.xml: one test case per check. Names are stable across runs, because CI servers track cases by name.
 
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
+CI servers publish this file, so its texts come from `swarmproof.report.published`.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 from xml.etree import ElementTree
 
-from swarmproof.core.redaction import redact
-from swarmproof.judge.finding import Finding
-from swarmproof.judge.questions import FAILING
+from swarmproof.judge.questions import FAILING, HARNESS_ERROR
+from swarmproof.judge.verdict import distinct_names
 from swarmproof.records.run_directory import JUNIT_XML, RunDirectory, write_atomically
 from swarmproof.report.contents import Contents, read_contents
-from swarmproof.report.stored_verdict import StoredCheck, by_name
-from swarmproof.report.topics.failures import failure_lines
-from swarmproof.report.topics.next_steps import completed
-from swarmproof.report.topics.races import finding_lines, race_of
+from swarmproof.report.published.lines import (
+    ABORTED,
+    NOT_JUDGED,
+    SEE_REPORT,
+    check_text,
+    failure_lines,
+    main_reason,
+    problems_of,
+    public,
+    waiting_advice,
+)
+from swarmproof.report.published.problems import Problem, limit_text
+from swarmproof.report.stored_verdict import StoredCheck
 from swarmproof.report.topics.recovery import recovery_time_text
 from swarmproof.report.wording import encodable
 
@@ -25,6 +35,16 @@ _TAGS: Final = {
     "not applicable": "skipped",
     "not claimed": "skipped",
 }
+#: The checks whose failure the place where requests waited can explain.
+_OF_WAITING: Final = ("liveness", "thresholds")
+
+
+class _Case(NamedTuple):
+    name: str
+    verdict: str
+    message: str
+    #: The lines that follow the message of a failure or an error.
+    details: Sequence[str] = ()
 
 
 def write_junit(run: RunDirectory, contents: Contents | None = None) -> Path:
@@ -36,48 +56,53 @@ def write_junit(run: RunDirectory, contents: Contents | None = None) -> Path:
 
 def render_junit(contents: Contents) -> str:
     """Return the text of junit.xml. It has a failure or an error unless the run and its command succeeded."""
-    result = contents.result
-    checks = list(contents.stored.checks) or [_error("verdict", "; ".join(contents.notes) or "the run was not judged")]
+    result, problems = contents.result, problems_of(contents)
+    cases = [case for check in contents.stored.checks for case in _cases_of(check, problems, contents)]
+    cases = cases or [_Case("verdict", "unknown", NOT_JUDGED)]
     if result.harness_problems:
-        checks.append(_error("harness", "; ".join(result.harness_problems)))
-    elif result.exit_code != 0 and not any(_TAGS.get(check.verdict) in ("failure", "error") for check in checks):
-        checks.append(_error("verdict", result.reason))
+        errors = [problem for problem in problems if problem.effect == HARNESS_ERROR]
+        cases.append(_Case("harness", "unknown", errors[0].text if errors else HARNESS_ERROR, _details(errors)))
+    elif result.exit_code != 0 and not any(_TAGS.get(case.verdict) in ("failure", "error") for case in cases):
+        cases.append(_Case("verdict", "unknown", main_reason(result, contents.stored), _details(problems)))
     if (locust := result.locust) is not None:
-        verdict = "invalid" if locust.code else "valid"
-        checks.insert(0, StoredCheck(name="requests", verdict=verdict, reason=locust.reason))
-    findings = (
-        [found for answer in result.decision.answers.values() for found in answer.findings] if result.decision else []
-    )
-    findings = [replace(found, next_step=completed(found.next_step, contents)) for found in findings]
-    checks = [_with_recovery_time(check, contents) if check.name == "liveness" else check for check in checks]
-    cases = [(case, _next_steps(check, findings)) for check in checks for case in _with_limits(check)]
+        cases.insert(0, _Case("requests", "invalid" if locust.code else "valid", locust.reason))
     return _render_suite(contents.scenario, cases, _reasons(contents), _seconds(contents), contents.info.labels)
 
 
-def _with_recovery_time(check: StoredCheck, contents: Contents) -> StoredCheck:
-    text = redact(recovery_time_text(contents))
-    return check | StoredCheck(reason=f"{check.reason}; {text}") if text else check
+def _cases_of(check: StoredCheck, problems: Sequence[Problem], contents: Contents) -> Iterator[_Case]:
+    """The check `thresholds` has one case per threshold, so that a CI server names the missed one."""
+    own = [problem for problem in problems if problem.check == check.name and problem.effect in FAILING]
+    advice = [f"next: {step}"] if check.name in _OF_WAITING and own and (step := waiting_advice(contents)) else []
+    if check.name == "thresholds" and check.limits.with_default:
+        for result in check.limits.with_default:
+            yield _Case(f"threshold {result.limit}", result.verdict, limit_text(result), advice + _steps(own))
+        if check.limits.aborted:
+            yield _Case("threshold not aborted", "missed", ABORTED, _steps(own))
+        return
+    parts = [check_text(check), *(problem.text for problem in own[:1])]
+    parts += [public(recovery_time_text(contents))] if check.name == "liveness" else []
+    yield _Case(public(check.name), check.verdict, "; ".join(filter(None, parts)), _details(own) + advice)
 
 
-def _next_steps(check: StoredCheck, findings: Sequence[Finding]) -> list[str]:
-    name = "" if check.name in ("harness", "verdict") else check.name  # their findings belong to no check
-    return list(dict.fromkeys(found.next_step for found in findings if found.check == name and found.effect in FAILING))
+def _details(problems: Sequence[Problem]) -> list[str]:
+    """The message has the first problem."""
+    return [*list(dict.fromkeys(problem.text for problem in problems))[1:], *_steps(problems)]
+
+
+def _steps(problems: Sequence[Problem]) -> list[str]:
+    return list(dict.fromkeys(f"next: {problem.next_step}" for problem in problems if problem.next_step))
 
 
 def render_single_case(name: str, verdict: str, reason: str) -> str:
-    """Return JUnit XML with one test case, for a result that is not that of one run."""
-    return _render_suite(name, [(StoredCheck(name="verdict", verdict=verdict, reason=reason), [])], "", 0.0, {})
-
-
-def _error(name: str, reason: str) -> StoredCheck:
-    return StoredCheck(name=name, verdict="unknown", reason=reason)
+    """Return JUnit XML with one test case, for a result that is not that of one run. `reason` is published as it is."""
+    return _render_suite(name, [_Case("verdict", verdict, reason)], "", 0.0, {})
 
 
 def _render_suite(
-    scenario: str, checks: list[tuple[StoredCheck, list[str]]], reasons: str, seconds: float, labels: Mapping[str, str]
+    scenario: str, checks: Sequence[_Case], reasons: str, seconds: float, labels: Mapping[str, str]
 ) -> str:
-    names = by_name([check for check, _ in checks])
-    cases = [_case(scenario, name, *entry, reasons) for name, entry in zip(names, checks, strict=True)]
+    names = distinct_names([(check.name, check.verdict) for check in checks])
+    cases = [_element(scenario, check._replace(name=name), reasons) for name, check in zip(names, checks, strict=True)]
     suite = ElementTree.Element(
         "testsuite",
         name=_clean(f"swarmproof {scenario}"),
@@ -100,38 +125,22 @@ def _render_suite(
     return '<?xml version="1.0" encoding="utf-8"?>\n' + ElementTree.tostring(root, encoding="unicode") + "\n"
 
 
-def _with_limits(check: StoredCheck) -> list[StoredCheck]:
-    """Split the check `thresholds` into one case per threshold, so that a CI server names the missed one."""
-    if check.name != "thresholds" or not check.limits.with_default:
-        return [check]
-    limits = [
-        StoredCheck(name=f"threshold {result.limit}", verdict=result.verdict, reason=result.text)
-        for result in check.limits.with_default
-    ]
-    if aborted := check.limits.aborted:
-        limits.append(StoredCheck(name="threshold not aborted", verdict="missed", reason=aborted))
-    return limits
-
-
-def _case(scenario: str, name: str, check: StoredCheck, next_steps: list[str], reasons: str) -> ElementTree.Element:
-    verdict, reason = check.verdict, check.reason
-    case = ElementTree.Element("testcase", classname=_clean(f"swarmproof.{scenario}"), name=_clean(name), time="0")
-    tag = _TAGS.get(verdict)
-    if tag:
-        said = f"not claimed: {reason}" if verdict == "not claimed" else reason
-        outcome = ElementTree.SubElement(case, tag, message=_clean(said))
+def _element(scenario: str, case: _Case, reasons: str) -> ElementTree.Element:
+    element = ElementTree.Element(
+        "testcase", classname=_clean(f"swarmproof.{scenario}"), name=_clean(case.name), time="0"
+    )
+    if tag := _TAGS.get(case.verdict):
+        outcome = ElementTree.SubElement(element, tag, message=_clean(case.message))
         if tag != "skipped":  # GitLab shows this text, and ignores the message
-            proof = finding_lines(race)[1:] if (race := race_of(check)) else [check.counterexample.sentence]
-            lines = [reason, *proof, *(f"next: {step}" for step in next_steps), "" if any(proof) else reasons]
-            outcome.text = _clean("\n".join(filter(None, lines)))
+            outcome.text = _clean("\n".join(filter(None, [case.message, *case.details, SEE_REPORT, reasons])))
     else:
-        ElementTree.SubElement(case, "system-out").text = _clean(reason)
-    return case
+        ElementTree.SubElement(element, "system-out").text = _clean(case.message)
+    return element
 
 
 def _reasons(contents: Contents) -> str:
-    """List the reasons for failed requests, one per line; "" if none failed."""
-    lines = failure_lines(contents.failures)
+    """List the kinds of failure, one per line; "" if nothing failed."""
+    lines = failure_lines(contents)
     return _clean("\n".join(["what failed:", *lines])) if lines else ""
 
 
@@ -141,7 +150,7 @@ def _seconds(contents: Contents) -> float:
 
 
 def _clean(text: str) -> str:
-    """Replace the control characters that XML cannot hold. A reason may quote a server's bytes."""
+    """Replace the control characters that XML cannot hold. A name may have any."""
     return encodable(
         "".join(char if char in "\t\n" or (char >= " " and char not in "\ufffe\uffff") else "�" for char in text)
     )

@@ -2,65 +2,90 @@
 
 Names come from scripts and servers, and may hold pipes, backticks, HTML or somebody's @name. They stay text: in a table
 as `<code>` with every sign as a character reference, in sentences within a fence that is longer than any in them.
+
+CI servers publish these files, so they have tables of figures and the lines of `swarmproof.report.published`.
 """
 
+import os
 import re
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from swarmproof.core.labels import labels_text
-from swarmproof.core.listing import and_more
+from swarmproof.core.listing import and_more, name_some, some_clauses
+from swarmproof.core.redaction.urls import without_path_tokens
+from swarmproof.judge.limit_language.selector_syntax import parse_selector
 from swarmproof.records.breakdown.table import MAX_STAGES, Breakdown
+from swarmproof.records.run_directory import write_atomically
 from swarmproof.report.causes.split import split_of
 from swarmproof.report.changes.cells import Grid, grid_of
 from swarmproof.report.changes.queries import QueriesView, queries_view
 from swarmproof.report.comparison.compared_metrics import metric_rows
 from swarmproof.report.comparison.comparing import HONESTY, Comparison
-from swarmproof.report.comparison.gate import FAILED, UNKNOWN, Outcome
+from swarmproof.report.comparison.figures import beside_baseline, shown_figure
+from swarmproof.report.comparison.gate import FAILED, KEPT, UNKNOWN, Outcome, read_change
 from swarmproof.report.comparison.several_text import pair_rows
 from swarmproof.report.contents import Contents
 from swarmproof.report.elections.measuring import Election
 from swarmproof.report.elections.tables import BRIEF_ELECTIONS, election_table, worst
-from swarmproof.report.summary import summary_of
-from swarmproof.report.text.closing import summary_lines
-from swarmproof.report.text.console import detail_lines
+from swarmproof.report.published.lines import Line, answer_lines, detail_lines, public
+from swarmproof.report.text.closing import LABEL_WIDTH
 from swarmproof.report.text.terminal import printable
 from swarmproof.report.topics.breakdown import NO_CLASSES, class_table, stage_table
 from swarmproof.report.topics.generator import lateness_text
 from swarmproof.report.topics.ledgers import EDIT_COLUMNS, LEDGER_COLUMNS, edit_rows, ledger_rows
 from swarmproof.report.topics.metrics import left_out, metric_table, selected
-from swarmproof.report.topics.races import RACE_COLUMNS, Race, finding_lines, races_of
+from swarmproof.report.topics.races import RACE_COLUMNS, Race, races_of
 from swarmproof.report.topics.table import percentile_table
 from swarmproof.report.wording import encodable
 
 #: Operations in a table, the busiest first: a comment has room for some 65,000 characters.
 MOST_OPERATIONS: Final = 40
+#: A limit of a comparison has the figures of so many names.
+_MOST_NAMES: Final = 5
+
+
+def write_markdown(path: Path, text: str) -> None:
+    """Replace the file, or append to GitHub's step summary, which other commands also write. Errors: OSError."""
+    step_summary = os.environ.get("GITHUB_STEP_SUMMARY")
+    if not step_summary or os.path.realpath(step_summary) != os.path.realpath(path):
+        write_atomically(path, text)
+        return
+    with path.open("a", encoding="utf-8", newline="") as file:
+        # An empty line ends the block before it, even if that lacks its line break.
+        file.write(f"\n\n{text}" if os.fstat(file.fileno()).st_size else text)
 
 
 def run_markdown(contents: Contents) -> str:
-    """The end of a run: its answers, its tables, and the lines of `--details`."""
+    """The end of a run: its answers, its tables, its failures and its checks."""
     store = contents.latency
     names = sorted(store.operations(), key=lambda name: -store.summary(name).count)
     metrics = selected(contents.latency.metrics)
     parts = [
         f"### {inline(contents.title)}: {inline(contents.result.shown_headline)}",
-        fenced(encodable(text) for _, text in summary_lines(summary_of(contents), is_complete=True)),
+        _labelled(answer_lines(contents)),
         *(_changes(grid_of(contents.changes)) if contents.changes.has_faults else ()),
         table(*percentile_table(store, [*names[:MOST_OPERATIONS], None] if names[1:] else names)),
         _left_out(len(names)),
-        inline(lateness_text(store)),
+        inline(lateness_text(store, public)),
         *_breakdown(contents.breakdown),
         table(*split.table()) if (split := split_of(contents.run)) else "",
         *_elections(contents.elections),
         *_queries(queries_view(contents)),
         table(*metric_table(metrics, only_supported=True)),
-        left_out(contents.latency.metrics, metrics),
+        public(left_out(contents.latency.metrics, metrics)),
         table(LEDGER_COLUMNS, ledger_rows(contents.stored)),
         table(EDIT_COLUMNS, edit_rows(contents.stored)),
-        fenced(text for _, text in detail_lines(contents, with_races=False)),
+        _labelled(detail_lines(contents)),
         *_races(races_of(contents.stored)),
     ]
     return _joined(parts)
+
+
+def _labelled(lines: Iterable[Line]) -> str:
+    return fenced(encodable(f"{label:<{LABEL_WIDTH - 1}} {text}") for label, text in lines)
 
 
 def _changes(grid: Grid) -> list[str]:
@@ -76,7 +101,11 @@ def _changes(grid: Grid) -> list[str]:
 
 def _queries(view: QueriesView) -> list[str]:
     titles = [f"{title} ({' → '.join(view.grid.phases)} {view.baseline})" for title in view.grid.titles]
-    return [table(["Prometheus query", "change", *titles], _rows(view.grid))] if titles else []
+    rows = _rows(view.grid)
+    for row, line in zip(rows, view.grid.lines, strict=False):
+        if all(cell.text == "–" for cells in line.groups for cell in cells):
+            row[1] = "no values"  # in place of the error, which may quote the reply of Prometheus
+    return [table(["Prometheus query", "change", *titles], rows)] if titles else []
 
 
 def _rows(grid: Grid) -> list[list[str]]:
@@ -103,17 +132,19 @@ def _breakdown(breakdown: Breakdown) -> list[str]:
 
 def _elections(elections: Sequence[Election]) -> list[str]:
     parts = []
-    for title, periods, columns, rows, notes in map(election_table, worst(elections, BRIEF_ELECTIONS)):
+    for election in worst(elections, BRIEF_ELECTIONS):
+        problem = election.problem and "see the HTML report"  # it may quote a damaged history
+        title, periods, columns, rows, notes = election_table(replace(election, problem=problem))
         half = len(columns)
         pairs = [[name, *map("{} → {}".format, cells[:half], cells[half:])] for name, *cells in rows]
-        parts += [f"#### {' → '.join(periods).capitalize()}", fenced([title, *notes])]
+        parts += [f"#### {' → '.join(periods).capitalize()}", fenced([title, *map(public, notes)])]
         parts.append(table(["operation", *columns], pairs))
     return [*parts, and_more(len(elections) - BRIEF_ELECTIONS, after=" kills of a leader in the HTML report")]
 
 
 def _races(races: Sequence[Race]) -> list[str]:
     rows = [[race.name, race.result, *race.counts] for race in races]
-    return ["#### Races", table(RACE_COLUMNS, rows), *map(fenced, map(finding_lines, races))] if races else []
+    return ["#### Races", table(RACE_COLUMNS, rows)] if races else []
 
 
 def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
@@ -134,19 +165,38 @@ def comparison_markdown(found: Comparison, outcomes: Sequence[Outcome]) -> str:
     metrics = [[pair.label, *row[1:]] for pair in brief for row in metric_rows([pair])]
     parts = [
         f"### {inline(found.b['title'])}{asked}",
-        table(
-            ("limit", "outcome", "measured"),
-            [[one.limit, one.label, one.text.removeprefix(f"{one.limit}: ")] for one in outcomes],
-        ),
+        _table(("limit", "outcome", "measured"), [[one.limit, one.label, _measured(one, found)] for one in outcomes]),
+        "The output of `swarmproof compare` says why a limit is inconclusive." * bool(untold),
         "  \n".join(runs),
         table(("operation", "metric", "A", "B", "B / A", "B is"), rows),
         _left_out(len(pairs)),
         table(("metric", "figure", "A", "B", "B / A", "B is"), metrics),
         table(("ledger", "A", "B"), found.ledgers),
-        fenced(found.notes),
+        fenced(found.published_notes),
         HONESTY if rows else "",
     ]
     return _joined(parts)
+
+
+def _measured(outcome: Outcome, found: Comparison) -> str:
+    """The figures of a limit, and of the names that did not pass it. Its own text may quote a run's verdict."""
+    change = read_change(outcome.limit)
+    selector = parse_selector(change.operation)
+    names = change.operation, selector and selector.name
+    is_time = all(metric.is_time for metric in found.metrics if metric.name in names)
+
+    def figures(base: float | None, run: float | None) -> str:
+        if base is None or run is None:
+            return "not measured in both runs"
+        return f"{shown_figure(change, run, is_time=is_time)}, {beside_baseline(change, base, run, is_time=is_time)}"
+
+    if not (selector and selector.is_each and outcome.names):
+        worse = name_some([public(one.name) for one in outcome.names], _MOST_NAMES)
+        return figures(outcome.base, outcome.run) + f"; clearly worse: {worse}" * bool(worse)
+    unmet = [one for word in (FAILED, UNKNOWN) for one in outcome.names if one.outcome == word]
+    clauses = [f"{public(one.name)}: {figures(one.base, one.run)}" for one in unmet]
+    kept = sum(one.outcome == KEPT for one in outcome.names)
+    return "; ".join(filter(None, [some_clauses(clauses, _MOST_NAMES), f"{kept} of {len(outcome.names)} names passed"]))
 
 
 def inline(text: object) -> str:
@@ -160,7 +210,11 @@ def _reference(match: re.Match[str]) -> str:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """The first column holds names, the others figures; "" without rows."""
+    """The first column holds names, the others figures; "" without rows. Tokens in paths are hidden."""
+    return _table(head, ([*map(without_path_tokens, row)] for row in rows))
+
+
+def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     lines = [f"| {' | '.join([inline(row[0]), *(plain(cell) for cell in row[1:])])} |" for row in rows]
     if not lines:
         return ""

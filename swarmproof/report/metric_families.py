@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import Any, Final
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -9,6 +10,7 @@ from prometheus_client.samples import Sample
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
 from swarmproof.core.redaction import redact
+from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.core.yielding import interruptible
 from swarmproof.records.plain_text import printable
 from swarmproof.records.run.faults import FaultRecord
@@ -30,8 +32,8 @@ RESULTS: Final = {
 }
 #: No check or threshold failed, but plain `locust` exits with another code than 0.
 LOCUST_FAILED: Final = "locust_failed"
-#: Labels with free text. The others hold fixed words, numbers, or the names of targets and nodes.
-_TEXT_LABELS: Final = frozenset({"operation", "error", "address", "metric", "group", "unit"})
+#: Labels with the script's names. The others hold fixed words, numbers, or the names of targets and nodes.
+_TEXT_LABELS: Final = frozenset({"operation", "address", "metric", "group", "unit"})
 
 
 def result_name(info: RunInfo, verdict: StoredVerdict) -> str:
@@ -75,9 +77,10 @@ def published(families: Iterable[Metric], run_labels: Mapping[str, str]) -> Iter
 def _publishable(samples: Iterable[Sample], shared: dict[str, str]) -> list[Sample]:
     """Series that become equal are merged: Prometheus refuses duplicates."""
     merged: dict[tuple[str, ...], Sample] = {}
+    shown = cache(lambda text: without_path_tokens(redact(text)))  # each bucket repeats its name
     for sample in interruptible(samples):
         labels = {
-            name: printable(redact(str(text)) if name in _TEXT_LABELS else str(text))
+            name: printable(shown(str(text)) if name in _TEXT_LABELS else str(text))
             for name, text in sample.labels.items()
         }
         series, value = (sample.name, *labels.values()), sample.value

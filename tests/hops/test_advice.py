@@ -17,6 +17,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, Verdict
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.resources import CpuDemand, Reading, Sample, append_samples
 from swarmproof.report.junit import render_junit
+from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.waiting import waiting_of, waiting_text
 from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity
@@ -113,7 +114,9 @@ def test_the_advice_replaces_the_log_and_keeps_how_to_decide(tmp_path, kind, eff
     step = f"{advice_for(waiting_of(contents))}; run longer"
     assert "workers" in step
     assert summary_of(contents).next_steps == (step,)
-    assert step in render_junit(contents)
+    for text in render_junit(contents), run_markdown(contents):
+        assert advice_for(waiting_of(contents)) in text
+    assert summary_of(contents).waiting in run_markdown(contents)
 
 
 def test_a_missed_limit_gets_the_cpu_of_the_stored_samples(tmp_path):

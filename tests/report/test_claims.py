@@ -61,7 +61,7 @@ def test_what_is_not_claimed_fails_no_build(late: RunDirectory) -> None:
     suite = ElementTree.fromstring(render_junit(read_contents(late)))[0]
     assert (suite.get("failures"), suite.get("errors")) == ("0", "0")
     case = next(case for case in suite if case.get("name") == "linearizability")
-    assert (case[0].tag, case[0].get("message", "")[:13]) == ("skipped", "not claimed: ")
+    assert (case[0].tag, case[0].get("message", "")[:11]) == ("skipped", "not claimed")
 
 
 def test_the_page_says_the_same(late: RunDirectory) -> None:

@@ -67,7 +67,7 @@ def test_a_run_without_failures_has_no_such_part(valid: RunDirectory) -> None:
 def test_junit_has_them_with_the_suite_and_where_a_case_is_not_green(failing: RunDirectory) -> None:
     suite = ElementTree.fromstring(render_junit(read_contents(failing)))[0]
     told = suite.findtext("system-out") or ""
-    assert told.splitlines()[:2] == ["what failed:", f"1 405 × envelope connect: {REFUSED}"]
+    assert told.splitlines()[:2] == ["what failed:", "1 405 × envelope connect: ConnectionRefusedError"]
     (error,) = suite.findall("testcase/error")
     assert error.text.startswith(error.get("message"))
     assert error.text.endswith(told)

@@ -27,21 +27,22 @@ def test_a_valid_run_passes_every_case(valid: RunDirectory) -> None:
     assert float(suite.get("time", "0")) > 10
 
 
-def test_an_invalid_check_is_a_failure_with_its_sentence(invalid: RunDirectory) -> None:
+def test_an_invalid_check_is_a_failure_with_its_kind(invalid: RunDirectory) -> None:
     failures = suite_of(invalid).findall("testcase/failure")
     assert len(failures) == 2
-    assert all("was lost" in (failure.text or "") for failure in failures)
+    assert all(failure.get("message").startswith("invalid") for failure in failures)
+    assert any("lost writes" in failure.text for failure in failures)
 
 
 def test_an_unknown_check_is_an_error(without_effect: RunDirectory) -> None:
     (error,) = suite_of(without_effect).findall("testcase/error")
-    assert "did not take effect" in error.get("message", "")
+    assert "whether each fault took effect" in error.get("message", "")
 
 
 def test_each_threshold_is_a_case_of_its_own(valid: RunDirectory) -> None:
     contents = read_contents(valid)
     results = [
-        {"limit": "p99 < 5ms", "holds": False, "text": "p99 is 9ms, the limit is < 5ms"},
+        {"limit": "p99 < 5ms", "holds": False, "measured": 0.009, "text": "p99 is 9ms, the limit is < 5ms"},
         {"limit": "rate > 10", "holds": True, "text": "rate is 20, the limit is > 10"},
     ]
     check = {"name": "thresholds", "verdict": "missed", "reason": "1 of 2", "evidence": {"results": results}}
@@ -49,7 +50,7 @@ def test_each_threshold_is_a_case_of_its_own(valid: RunDirectory) -> None:
     suite = ElementTree.fromstring(render_junit(contents))[0]
     assert [case.get("name") for case in suite] == ["threshold p99 < 5ms", "threshold rate > 10"]
     assert (suite.get("failures"), suite.get("tests")) == ("1", "2")
-    assert suite[0][0].get("message") == "p99 is 9ms, the limit is < 5ms"
+    assert suite[0][0].get("message") == "p99 < 5ms was missed: measured 9.00 ms"
 
 
 def test_a_missed_threshold_is_a_failure(valid: RunDirectory) -> None:

@@ -28,7 +28,10 @@ def run_with(*operations: str, title: str = "mine") -> Contents:
             recorder.record(operation, second * S, second * S, second * S + 2_000_000)
     store = LatencyStore()
     store.add(recorder.take())
-    facts = {"title": title, "load": {"errors": [{"type": "GET", "operation": "/", "error": "```\n# no", "count": 2}]}}
+    facts = {
+        "title": title,
+        "load": {"errors": [{"type": "GET", "operation": "/```", "error": "```\n# no", "count": 2}]},
+    }
     verdict = {"verdict": "valid", "summary": "```all``` is well", "checks": []}
     return Contents(RunDirectory(Path("run")), facts, verdict, latency=store)
 
@@ -62,7 +65,8 @@ def test_a_run_is_a_heading_a_table_and_its_lines() -> None:
     assert {len(row) for row in rows} == {9}  # too few requests for the three highest percentiles
     assert len(rows) == 2 + 3
     assert text.startswith("### <code>GET &#47;a&#124;b ")
-    assert "```all``` is well" in text.partition("````text")[2]
+    assert "```all```" not in text
+    assert "2 × GET /```: other error" in text.partition("````text")[2]
     tokens = [inner for token in READER.parse(text) for inner in (token, *(token.children or ()))]
     assert {token.content for token in tokens if token.type.startswith("html")} == {"<code>", "</code>"}
     assert not {"link_open", "image", "code_inline", "em_open"} & {token.type for token in tokens}

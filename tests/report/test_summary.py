@@ -124,7 +124,7 @@ def test_every_output_has_the_same_answers(invalid, capsys):
     assert {answer.label: answer.text for answer in api.answers.values()}.items() < answers.items()
     assert (api.answers["data"].value, bool(api.answers["data"]), bool(api.answers["test"])) == ("no", False, True)
     assert answers["verdict"] == f"INVALID   {api.summary}"
-    assert all(answer.text in run_markdown(contents).split("```")[1] for answer in api.answers.values())
+    assert all(answers[label] in run_markdown(contents).split("```")[1] for label in ("clients", "lost"))
     failure = ElementTree.fromstring(render_junit(contents)).find(".//testcase[@name='durability']/failure")
     assert failure.text.startswith(failure.get("message"))
     assert f"next: {api.next_steps[0]}" in failure.text

@@ -246,7 +246,7 @@ def test_risks_and_examples_reach_the_export_and_the_reports(shop):
     assert "| <code>orders</code> | 4 | 2 | 0 | 2 | 4 | 1 | 1 | 0 |" in run_markdown(contents)
     assert ["orders lost", "1", "1"] in compare(contents, contents).ledgers
     failure = ElementTree.fromstring(render_junit(contents)).find(".//testcase[@name='ledger orders']/failure")
-    assert "POST /<b>orders" in failure.text
+    assert "1 write lost" in failure.text
 
 
 def test_evidence_is_bounded_and_still_accounts_for_every_loss(shop):

@@ -11,6 +11,8 @@ lazy from swarmproof.commands.zoo.catalogue import HEALTHY
 lazy from swarmproof.commands.zoo.healthy import run_healthy
 lazy from swarmproof.commands.zoo.run import chosen, run_zoo
 lazy from swarmproof.commands.zoo.table import listing
+lazy from swarmproof.records.run_directory import make_ignored_folder
+lazy from swarmproof.report.markdown import write_markdown
 lazy from swarmproof.report.text.printer import Printer
 
 app = typer.Typer(
@@ -57,13 +59,13 @@ def run(
     """
     printer = Printer()
     exhibits = chosen(names or [])
-    out.mkdir(parents=True, exist_ok=True)
+    make_ignored_folder(out)
     numbers = range(first_seed, first_seed + seeds)
     rows = run_zoo(exhibits, numbers, out, printer.result, keep=keep, twins=twins)
     printer.result("")
     printer.table(table.results(rows))
     if markdown is not None:
-        markdown.write_text(table.markdown(rows), "utf-8")
+        write_markdown(markdown, table.markdown(rows))
     raise typer.Exit(0 if all(row.holds for row in rows) else 1)
 
 
@@ -83,7 +85,7 @@ def healthy(
     Example: `swarmproof zoo healthy --runs 70 --etcd-runs 30`
     """
     printer = Printer()
-    out.mkdir(parents=True, exist_ok=True)
+    make_ignored_folder(out)
     tallies = []
     for store, count in (("raft", runs), ("etcd", etcd_runs)):
         if count:

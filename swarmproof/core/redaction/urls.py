@@ -13,6 +13,9 @@ _URL: Final = re.compile(r"://(?:[^\s/?]*@)?(?P<host>[^\s/?]+(?:/|\?))(?P<rest>\
 _ESCAPE: Final = re.compile(r"%(?:2[BF]|3D)", re.IGNORECASE)
 #: A shorter part is never taken for a token.
 _PATH_PART: Final = re.compile(rf"(?>[\w+-]|{_ESCAPE.pattern}){{10,}}+(?:=++(?!\w))?", re.IGNORECASE)
+#: One in 300 has too few letters to look generated.
+_UUID: Final = re.compile(r"[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}", re.IGNORECASE)
+_WORD: Final = re.compile(r"\S+")
 
 
 def tokens_in_path(path: str) -> list[str]:
@@ -25,8 +28,13 @@ def without_tokens(path: str, stand_in: Callable[[str], str] = lambda _: HIDDEN)
     return _PATH_PART.sub(lambda part: stand_in(part[0]) if _is_token(part[0]) else part[0], path)
 
 
+def without_path_tokens(text: str) -> str:
+    """Hide the tokens in each path or URL of a text, such as a request's name. Its other words stay."""
+    return _WORD.sub(lambda word: without_tokens(word[0]) if "/" in word[0] or "?" in word[0] else word[0], text)
+
+
 def _is_token(part: str) -> bool:
-    return is_generated_name(_ESCAPE.sub("+", part))
+    return is_generated_name(_ESCAPE.sub("+", part)) or _UUID.search(part) is not None
 
 
 def remember_url_tokens(text: str) -> None:

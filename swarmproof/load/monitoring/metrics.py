@@ -17,6 +17,7 @@ import numpy as np
 from gevent.event import Event
 from locust.env import Environment
 from locust.runners import STATE_MISSING, MasterRunner
+from locust.stats import StatsError
 from prometheus_client import CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
@@ -24,6 +25,7 @@ from prometheus_client.registry import Collector
 from prometheus_client.samples import Sample
 
 from swarmproof.core.exit_codes import EXIT_VALID
+from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.core.yielding import interruptible
 from swarmproof.load.control.environment_state import SCHEDULER
 from swarmproof.load.locust_adapter.environment.parts import app_of
@@ -60,6 +62,7 @@ from swarmproof.report.metric_families import (
     published,
     result_name,
 )
+from swarmproof.report.published.error_kinds import error_kind
 from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.targets.runtime.ending import handling
 
@@ -88,7 +91,7 @@ OUTCOME_NAMES: Final = (
 BREAKER_STATES: Final = {"closed": "closes", "open": "opens", "half-open": "half_opens"}
 WORKER_STATES: Final = ("ready", "spawning", "running", "missing")
 
-#: Each error message is a series, and a locustfile may put ids into its messages.
+#: Each kind of error of each name is a series, and a locustfile may put ids into its names.
 MAX_ERRORS: Final = 100
 
 #: Concurrent connections to the metrics port; further ones wait.
@@ -202,10 +205,12 @@ class RunCollector(Collector):
             quantiles.add_sample(f"{quantiles.name}_count", {"operation": operation}, histogram.total)
         of_locust = self._of.environment.runner.errors if self._of.environment.runner is not None else {}
         by_labels: Counter[tuple[str, str]] = Counter()  # GET and POST of one name are one series
-        for error in list(of_locust.values())[:MAX_ERRORS]:
-            by_labels[error.name, str(error.error)] += error.occurrences
+        for error in interruptible(list(of_locust.values())):
+            series = without_path_tokens(str(error.name)), error_kind(StatsError.parse_error(error.error))
+            if series in by_labels or len(by_labels) < MAX_ERRORS:
+                by_labels[series] += error.occurrences
         yield from (requests, *families.values(), quantiles)
-        yield counters("swarmproof_errors", "Locust's failures by message.", by_labels, "operation", "error")
+        yield counters("swarmproof_errors", "Locust's failures by kind.", by_labels, "operation", "error")
 
     def _metrics(self) -> Iterator[Metric]:
         metrics = self._of.store.metrics

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof.load.own_options import own_option
-from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory, RunDirectoryError
+from swarmproof.records.run_directory import CONTROL_SOCKET, RunDirectory, RunDirectoryError, make_ignored_folder
 from swarmproof.targets.runtime.control import ControlError, ask
 
 _TOKEN = ".token"
@@ -53,7 +53,7 @@ def unused_directory(path: Path) -> RunDirectory:
     if any(run.latency_dir.glob("*")):
         raise RunDirectoryError(f"--run-dir {path} already contains a run; choose another directory")
     try:
-        run.path.mkdir(parents=True, exist_ok=True)
+        make_ignored_folder(run.path)
         run.prepare()
     except OSError as error:
         raise RunDirectoryError(f"cannot use --run-dir {path}: {error.strerror}; choose another directory") from error

@@ -14,6 +14,8 @@ from swarmproof.report.comparison.load_settings import NOT_SET, Setting, load_se
 from swarmproof.report.comparison.variation import difference
 from swarmproof.report.contents import Contents, start_time
 from swarmproof.report.json_values import is_number
+from swarmproof.report.published.lines import main_reason, public
+from swarmproof.report.published.problems import unmet_limits
 from swarmproof.report.stored_verdict import StoredCheck, by_name
 from swarmproof.report.topics.ledgers import compared_ledgers
 from swarmproof.report.topics.load_account import class_schedules
@@ -82,6 +84,8 @@ class Comparison:
     metrics: list[MetricPair] = field(default_factory=list)
     #: The settings that both runs recorded, so that `differences` would list them.
     compared: list[str] = field(default_factory=list)
+    #: What a file for CI has in place of `notes`.
+    published_notes: list[str] = field(default_factory=list)
 
     @property
     def sameness(self) -> str:
@@ -92,7 +96,8 @@ class Comparison:
 
     def to_json(self) -> dict[str, Any]:
         optional = ("ledgers", "metrics")
-        return {key: value for key, value in asdict(self).items() if value or key not in optional} | {"about": HONESTY}
+        values = {key: value for key, value in asdict(self).items() if key != "published_notes"}
+        return {key: value for key, value in values.items() if value or key not in optional} | {"about": HONESTY}
 
 
 def compare(a: Contents, b: Contents) -> Comparison:
@@ -106,9 +111,9 @@ def compare(a: Contents, b: Contents) -> Comparison:
     for label, contents in (("A", a), ("B", b)):
         results = (result for check in contents.stored.checks for result in check.limits.with_default)
         notes += [f"{label} missed a threshold: {result.text}" for result in results if result.holds is False]
+    metrics, about_both = compared_metrics(a.latency, b.latency)
     if not common:
-        notes.append("the runs have no operation in common, so there are no percentiles to compare")
-    metrics, about_metrics = compared_metrics(a.latency, b.latency)
+        about_both.insert(0, "the runs have no operation in common, so there are no percentiles to compare")
     return Comparison(
         identity(a),
         identity(b),
@@ -118,11 +123,19 @@ def compare(a: Contents, b: Contents) -> Comparison:
         [name for name in theirs if name not in ours],
         _recovery(a, b),
         _checks(a, b),
-        notes + about_metrics,
+        notes + about_both,
         compared_ledgers(a.stored, b.stored),
         metrics,
         _compared(a, b),
+        [*_published_notes("A", a), *_published_notes("B", b), *map(public, about_both)],
     )
+
+
+def _published_notes(label: str, contents: Contents) -> list[str]:
+    reasons = [main_reason(contents.result, contents.stored)] if contents.result.exit_code != 0 else []
+    reasons += unmet_limits(contents.stored)
+    reasons += [f"{name} is damaged" for name in contents.damage]
+    return [f"{label}: {reason}" for reason in dict.fromkeys(reasons)]
 
 
 def identity(contents: Contents) -> dict[str, Any]:

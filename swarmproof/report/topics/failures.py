@@ -67,12 +67,17 @@ def failures_from(
         for one in user_errors
         if one.count is not None
     )
-    failures = folded([*_with_replies(errors, [error.error for error in interruptible(errors)], examples), *raised])
+    failures = folded([*request_failures(errors, examples), *raised])
     before = replies_before_exceptions(examples)
     return [
         replace(failure, preceded_by=before[failure.operation]) if failure.operation in before else failure
         for failure in failures
     ]
+
+
+def request_failures(errors: Sequence[RequestError], examples: Sequence[Example]) -> Iterator[Failure]:
+    """Yield a failure for each row of Locust's table, with its whole text."""
+    return _with_replies(errors, [error.error for error in interruptible(errors)], examples)
 
 
 def replies_before_exceptions(examples: Sequence[Example]) -> dict[str, str]:

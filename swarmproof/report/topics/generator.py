@@ -1,5 +1,6 @@
 """Sentences on whether the load generator kept up, and what to do if it did not."""
 
+from collections.abc import Callable
 from typing import Any
 
 from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, long_stalls, was_bottleneck, was_held_up
@@ -46,11 +47,11 @@ def keeping_up_text(load: LoadInfo, latency: LatencyStore, *, has_sent_all: bool
     return f"{text}, but used {used}" if is_busy else text
 
 
-def lateness_text(latency: LatencyStore) -> str:
+def lateness_text(latency: LatencyStore, shown: Callable[[str], str] = short_name) -> str:
     """Return the line under a table of response times; "" unless the generator's lateness is a large part of them."""
     if not (late := large_lateness(latency)):
         return ""
-    figure = f"the p{late.percent} of {short_name(late.name) if late.name else 'all requests'}"
+    figure = f"the p{late.percent} of {shown(late.name) if late.name else 'all requests'}"
     return (
         f"the load generator's own lateness is {late.share:.0%} of {figure}, "
         f"which would be about {in_words(late.on_time_us / 1e6)} without it"

@@ -11,7 +11,15 @@ from swarmproof.report.result import headline_of
 from swarmproof.running.plan.errors import PlanError
 from swarmproof.running.search.intervals import confidence_interval, share_text
 from swarmproof.running.search.series import Series, Settings
-from swarmproof.running.search.summary import COST_COLUMNS, Row, Summary, cost_cells, reasons_of
+from swarmproof.running.search.summary import (
+    COST_COLUMNS,
+    Published,
+    Row,
+    Summary,
+    cost_cells,
+    published_reasons,
+    reasons_of,
+)
 from swarmproof.running.search.trial import SEVERITY, Trial, worst_code
 from swarmproof.running.search.variants import BasePlan
 
@@ -57,12 +65,14 @@ def summary_of(title: str, trials: Sequence[Trial], wanted: int) -> Summary:
     if len(trials) < wanted:
         lead += f"; {wanted - len(trials)} of {wanted} were not run"
     shown = [one for one in SEVERITY if total and (counts[one] or one in (EXIT_VALID, EXIT_INVALID))]
+    facts = [(names[one].split()[0].lower(), share_text(counts[one], total)) for one in shown]
     return Summary(
         f"Repeat: {title}",
         names[code],
         lead,
         code,
-        facts=[(names[one].split()[0].lower(), share_text(counts[one], total)) for one in shown],
+        Published(lead, [*facts], [published_reasons(trials)]),
+        facts=facts,
         columns=("seed", "verdict", *COST_COLUMNS),
         rows=[Row([str(trial.seed), trial.headline, *cost_cells(trial)], trial, trial.colour) for trial in trials],
         lists=[reasons_of(samples)],

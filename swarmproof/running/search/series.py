@@ -232,6 +232,7 @@ class Series:
         finally:
             self._junit = self._junit or requested_junit_file(RunDirectory(trial.directory))
         trial.wall_s = time.monotonic() - began
+        trial.read_published_reason()
         if trial.result is not None:
             self._overheads_s.append(max(0.0, trial.wall_s - load_s))
             self._pass_on_warnings(trial.result.output)
@@ -284,7 +285,7 @@ class Series:
         summary = self._summarize()
         if self.ending in _UNFINISHED:
             code, why = _UNFINISHED[self.ending]
-            summary.facts.append(("partial", why))
+            summary.add_fact("partial", why)
             if self._error:
                 summary.facts.append(("error", self._error))
             summary.exit_code = EXIT_INVALID if summary.exit_code == EXIT_INVALID else code
@@ -293,11 +294,11 @@ class Series:
             elif summary.headline == headline_of(EXIT_VALID)[0]:
                 summary.headline = "INCOMPLETE"
         elif self.ending == "budget" and not summary.fills_budget:
-            summary.facts.append(("partial", "the time budget ended; give a longer one with --for"))
-        summary.facts.append(("time", f"{some(len(self.trials), 'run')} in {show_s(round(self.elapsed_s))}"))
+            summary.add_fact("partial", "the time budget ended; give a longer one with --for")
+        summary.add_fact("time", f"{some(len(self.trials), 'run')} in {show_s(round(self.elapsed_s))}")
         if self._disk.removed_data:
             runs = f" and {some(self._disk.removed_runs, 'whole run')}" if self._disk.removed_runs else ""
-            summary.facts.append(("disk", f"the nodes' data{runs} had to be removed to stay within --max-disk"))
+            summary.add_fact("disk", f"the nodes' data{runs} had to be removed to stay within --max-disk")
         not_checked = not_checked_in(self.trials)
         summary.lists = [*summary.lists, ("Not checked", not_checked)]
         summary.data = {
@@ -324,7 +325,7 @@ class Series:
         if self._junit is None:
             return
         verdict = {EXIT_VALID: "valid", EXIT_INVALID: "invalid", EXIT_THRESHOLD: "missed"}.get(summary.exit_code)
-        reason = redact(f"{summary.headline}: {summary.lead}")
+        reason = redact(f"{summary.headline}: {summary.published.lead}")
         try:
             write_atomically(self._junit, render_single_case(self._command, verdict or "unknown", reason))
         except OSError as error:

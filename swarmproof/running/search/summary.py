@@ -1,4 +1,4 @@
-"""The result of a series: facts, one table and lists, the same in the console, HTML and Markdown; and its JSON."""
+"""The result of a series: facts, one table and lists, for the console, HTML and Markdown; and its JSON."""
 
 import json
 import re
@@ -43,11 +43,21 @@ class Row(NamedTuple):
 
 
 @dataclass
+class Published:
+    """What Markdown and JUnit have beside the table. No text may come from a run: see `swarmproof.report.published`."""
+
+    lead: str
+    facts: list[tuple[str, str]] = field(default_factory=list)
+    lists: Sequence[tuple[str, Sequence[str]]] = ()
+
+
+@dataclass
 class Summary:
     title: str
     headline: str
     lead: str
     exit_code: int
+    published: Published
     facts: list[tuple[str, str]] = field(default_factory=list)
     columns: Sequence[str] = ()
     rows: Sequence[Row] = ()
@@ -67,24 +77,36 @@ class Summary:
         valid = "unknown" if self.has_reservations else "valid"
         return {EXIT_VALID: valid, EXIT_INVALID: "invalid"}.get(self.exit_code, "unknown")
 
+    def add_fact(self, label: str, text: str) -> None:
+        """Add a fact that quotes nothing, to every output."""
+        self.facts.append((label, text))
+        self.published.facts.append((label, text))
+
     def qualified_by(self, trials: Sequence[Trial], *, with_claims: bool = True) -> Summary:
         """Return it with what the runs that it rests on said after their own VALID."""
         noted = [trial for trial in trials if trial.reservations]
-        clauses = []
+        clauses, published = [], []
         if noted:
             others = f" ({some(len(noted), 'run')} had observations)" if noted[1:] else ""
             clauses.append(f"in run {noted[0].number:03}, {noted[0].reservations[0]}{others}")
+            published.append(f"{some(len(noted), 'run')} had observations")
         # A run without a fault leaves out the thresholds about faults, so one run does not speak for the others.
         checked = [trial for trial in trials if trial.exit_code in (EXIT_VALID, EXIT_THRESHOLD)]
         if with_claims and checked and all(trial.claims_nothing for trial in checked):
             clauses.append(NOTHING_CLAIMED)
+            published.append(NOTHING_CLAIMED)
         items = ["\n".join([f"{one.number:03} {one.label}", *one.reservations]) for one in noted]
         return replace(
             self,
-            lead=f"{self.lead}; but {', and '.join(clauses)}" if clauses else self.lead,
+            lead=_but(self.lead, clauses),
+            published=replace(self.published, lead=_but(self.published.lead, published)),
             lists=[*self.lists, ("Runs that passed with observations", items)],
             has_reservations=bool(noted),
         )
+
+
+def _but(lead: str, clauses: Sequence[str]) -> str:
+    return f"{lead}; but {', and '.join(clauses)}" if clauses else lead
 
 
 def shown_path(path: Path) -> str:
@@ -124,6 +146,14 @@ def reasons_of(trials: Sequence[Trial], notes: Mapping[int, str] | None = None) 
     ]
 
 
+def published_reasons(trials: Sequence[Trial]) -> tuple[str, list[str]]:
+    """The list of runs that did not pass or had observations, for `Published`."""
+    shown = sorted((trial for trial in trials if trial.colour != "valid"), key=lambda trial: -trial.severity)
+    return "Runs with findings", [
+        f"{one.number:03} {one.label}: {one.headline}\n{one.published_reason}" for one in shown
+    ]
+
+
 def not_checked_in(trials: Sequence[Trial]) -> list[str]:
     """What the runs' verdicts do not cover. Phrases that differ only in their figures are listed once."""
     results = {trial.number: trial.result for trial in trials if trial.counts and trial.result is not None}
@@ -148,7 +178,8 @@ def write_summary(summary: Summary, folder: Path, also_markdown: Path | None) ->
         files[also_markdown] = _markdown(summary, f"{relative_path(folder, also_markdown.parent)}/")
     for path, text in files.items():
         try:
-            write_atomically(path, text)
+            write = markdown.write_markdown if path == also_markdown else write_atomically
+            write(path, text)
         except OSError as error:
             yield f"cannot write {path}: {error.strerror or error}"
 
@@ -214,12 +245,12 @@ def _markdown(summary: Summary, to_folder: str) -> str:
     def link(row: Row) -> str:
         return f"[{_run_name(row)}]({quote(to_folder + row.trial.link)})" if row.trial.link else _run_name(row)
 
-    head = [*summary.columns, "run"]
+    head, published = [*summary.columns, "run"], summary.published
     rows = [head, ["---"] * len(head), *([*map(text, row.cells), link(row)] for row in summary.rows)]
     parts = [
         f"### {text(summary.title)}: {text(summary.headline)}",
-        markdown.fenced(_fact_lines([("result", summary.lead), *summary.facts])),
+        markdown.fenced(_fact_lines([("result", published.lead), *published.facts])),
         "\n".join(f"| {' | '.join(cells)} |" for cells in rows) if summary.rows else "",
-        *(f"#### {heading}\n\n{markdown.fenced(_bulleted(items))}" for heading, items in summary.lists if items),
+        *(f"#### {heading}\n\n{markdown.fenced(_bulleted(items))}" for heading, items in published.lists if items),
     ]
     return "\n\n".join(filter(None, parts)) + "\n"

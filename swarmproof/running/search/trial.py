@@ -1,6 +1,7 @@
 """One run of a series, and the figures that its table shows."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -10,8 +11,12 @@ from swarmproof.hops.waiting import Waiting
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.judge.questions import NOTED
 from swarmproof.records.run.run_info import RunInfo, read_run_info
-from swarmproof.records.run_directory import REPORT_HTML, RunDirectory
-from swarmproof.report.result import headline_of
+from swarmproof.records.run_directory import REPORT_HTML, VERDICT_JSON, RunDirectory
+from swarmproof.report.contents import BROKEN
+from swarmproof.report.json_values import mapping
+from swarmproof.report.published.lines import NOT_JUDGED, main_reason
+from swarmproof.report.result import headline_of, result_of
+from swarmproof.report.stored_verdict import StoredVerdict
 from swarmproof.running.api.result import RunResult
 from swarmproof.running.search.violations import violations_of
 
@@ -33,6 +38,8 @@ class Trial:
     counts: bool = True
     #: Where its requests waited, if a recovery or a time limit failed. Only `explore` sets it.
     waiting: Waiting | None = None
+    #: What a file for CI has in place of `reason`.
+    published_reason: str = NOT_JUDGED
 
     @property
     def exit_code(self) -> int:
@@ -79,6 +86,12 @@ class Trial:
     def read_info(self) -> RunInfo:
         """Return its run.json; empty once the run has been removed."""
         return read_run_info(RunDirectory(self.directory))
+
+    def read_published_reason(self) -> None:
+        """Set `published_reason`, while the run has not been removed."""
+        with suppress(*BROKEN):
+            verdict = StoredVerdict.from_json(mapping(RunDirectory(self.directory).read_json(VERDICT_JSON)))
+            self.published_reason = main_reason(result_of(verdict, self.read_info().harness_problems), verdict)
 
     def checks_with(self, verdict: str) -> list[str]:
         checks = self.result.checks if self.result is not None else {}

@@ -27,7 +27,7 @@ def test_metrics_hide_secrets_and_merge_the_series_that_differ_only_in_them():
     registry.register(RunCollector(run))
     families = {one.name: one for one in text_string_to_metric_families(generate_latest(registry).decode())}
     assert [(one.labels, one.value) for one in families["swarmproof_errors"].samples] == [
-        ({"operation": "/a?token=***", "error": "bad *** postgres://u:***@db"}, 3)
+        ({"operation": "/a?token=***", "error": "ValueError"}, 3)
     ]
 
 

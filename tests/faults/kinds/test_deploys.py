@@ -79,8 +79,9 @@ def test_a_compatible_migration_and_rollback_are_recorded_as_the_application_saw
     assert {one.status for one in served} == {201}
     assert_versions_match(deploy, served)
     assert len(deploy.side_by_side(served[-1].at_ns)) == 2
-    for text in (run.output, (tmp_path / "summary.md").read_text(), run.directory.file("report.html").read_text()):
+    for text in (run.output, run.directory.file("report.html").read_text()):
         assert all(words in text for words in ("side by side", "migration of app", "rollback of app"))
+    assert "\nfault " in (tmp_path / "summary.md").read_text()
     assert SECRET not in run.output
     assert not run.files_with(SECRET)
 

@@ -86,22 +86,25 @@ def test_the_declaration_is_the_next_step_if_partial_puts_leave_no_edit_to_check
     assert ["replaces=False" in one["next_step"] for one in findings] == [True]
 
 
-def test_a_race_shows_its_requests_everywhere(outcome):
+def test_a_race_shows_its_requests_except_in_the_files_for_ci(outcome):
     verdict, truth, run = outcome
     checks = [check_named(verdict, f"race etag-racy {race}") for race in ("fields", "delete", "etag")]
     assert sum(one["evidence"]["violations"] for one in checks) <= truth["damage"]["etag-racy"]["raced"]
-    texts = [*outputs(run), (run / "junit.xml").read_text()]
+    texts, published = (
+        outputs(run),
+        run_markdown(read_contents(RunDirectory.open(run))) + (run / "junit.xml").read_text(),
+    )
     for evidence in (check["evidence"] for check in checks):
         for line in (*evidence["requests"], evidence["result"], evidence["waiver"]):
             assert all(line in html.unescape(text) for text in texts)
-            assert line not in verdict["summary"]
+            assert line not in verdict["summary"] + html.unescape(published)
     assert verdict["summary"].count("etag-racy") == 1
 
 
 def outputs(run):
-    """The console, Markdown and the HTML report."""
+    """The console and the HTML report."""
     opened = RunDirectory.open(run)
-    return render_report(opened), run_markdown(read_contents(opened)), (run / "report.html").read_text()
+    return render_report(opened), (run / "report.html").read_text()
 
 
 def evidence_of(outcome, name):

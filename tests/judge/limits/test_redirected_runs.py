@@ -177,7 +177,7 @@ def test_other_pages_decide_no_limit(tmp_path, run, client, arguments, options):
     assert outcomes(result) == dict.fromkeys(USUAL, True) | dict.fromkeys(DOUBTFUL)
     assert result.returncode == 2
     assert "/gate" in result.fields.reason
-    assert "/gate" in result.directory.file("junit.xml").read_text()
+    assert "is undecided" in result.directory.file("junit.xml").read_text()
     counts = Counter()
     for diversion, seconds in read_contents(result.directory).latency.evidence.diverted_samples.seconds.items():
         counts[diversion.user_class, diversion.operation] += sum(count for count, _ in seconds.values())

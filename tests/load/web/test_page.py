@@ -118,7 +118,7 @@ def story(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
             seen.code = command.wait(60)
             seen.log = command.log()
             await_nothing_left(command.mark)
-            runs = sorted(path for path in (folder / "runs").iterdir() if not path.is_symlink())
+            runs = sorted(path for path in (folder / "runs").iterdir() if path.is_dir() and not path.is_symlink())
             seen.faults = read_faults(RunDirectory.open(runs[0]))
             seen.runs = [json.loads((path / "verdict.json").read_text())["verdict"] for path in runs]
             yield seen

@@ -8,7 +8,6 @@ from playwright.sync_api import expect
 
 from swarmproof.hops.record import HopFigures, HopLog, HopRecord, Layout, Row
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.report import markdown
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages import html
 from swarmproof.report.pages.hop_map import LiveHopMap, hop_section, map_parts
@@ -158,13 +157,11 @@ def test_a_run_without_hops_has_one_line(valid, kinds, system, record, word):
     assert (len(section.html.strip().splitlines()), section.series) == (1, None)
 
 
-def test_the_line_follows_the_verdict(invalid, monkeypatch):
+def test_the_line_follows_the_verdict(invalid):
     contents = read_contents(invalid)
     remarks = tuple(Remark("observed", "remark " * 30) for _ in range(9))
     summary = replace(summary_of(contents), waiting="at db: " + "many calls; " * 90, remarks=remarks)
     assert summary_lines(summary, is_complete=True)[1][1].endswith(summary.waiting)
-    monkeypatch.setattr(markdown, "summary_of", lambda _: summary)
-    assert summary.waiting in markdown.run_markdown(contents)
 
 
 def test_the_live_map_is_that_of_the_current_test(tmp_path):

@@ -1,6 +1,7 @@
 """A series that ends early: its terminal is closed, or a run has a harness error."""
 
 import contextlib
+import html
 import json
 import os
 import pty
@@ -89,7 +90,7 @@ def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
     for phrase, listed in zip(verdict["not_checked"], result["not_checked"], strict=True):
         assert listed.startswith(phrase)
         assert listed in done.stdout
-        assert listed in (tmp_path / result["directory"] / "summary.md").read_text()
+        assert listed in html.unescape((tmp_path / result["directory"] / "summary.html").read_text())
 
 
 @pytest.mark.extended

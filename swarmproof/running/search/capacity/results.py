@@ -9,6 +9,7 @@ from swarmproof.hops.advice import advice_for
 from swarmproof.judge.limit_language.selector_syntax import EACH
 from swarmproof.records.measurements.offered import TASKS
 from swarmproof.report.numbers import count, duration
+from swarmproof.report.published.lines import public
 from swarmproof.report.topics.waiting import waiting_text
 from swarmproof.running.search.capacity.chart import latency_chart
 from swarmproof.running.search.capacity.finder import DRAIN, Finder
@@ -17,7 +18,7 @@ from swarmproof.running.search.capacity.loads import level_text, per_second
 from swarmproof.running.search.capacity.step import Step
 from swarmproof.running.search.capacity.window import BACKLOG, SHORTFALL, Breach, name_of
 from swarmproof.running.search.series import Series, Settings
-from swarmproof.running.search.summary import NOT_CHECKED, Row, Summary
+from swarmproof.running.search.summary import NOT_CHECKED, Published, Row, Summary
 from swarmproof.running.search.variants import BasePlan
 from swarmproof.running.search.waiting import waiting_cell, waiting_json
 
@@ -52,7 +53,7 @@ class Result:
         invalid = [trial for trial in series.trials if trial.exit_code == EXIT_INVALID]
         facts = [
             *(("INVALID", f"run {trial.number:03}, {trial.label}: {trial.reason}") for trial in invalid[:1]),
-            *self._limit_facts(breach),
+            *self._limit_facts(breach, breach[1].text if breach else ""),
             *(("class", f"{name}: {level_text(goal, rate)}") for name, rate in self._class_rates().items()),
             *self._about_the_bound(),
             *self._cpu_facts(),
@@ -65,6 +66,7 @@ class Result:
             self._headline(),
             self._lead(bounds),
             EXIT_INVALID if invalid else self._exit_code(),
+            self._published(bounds, breach),
             facts=facts,
             columns=("step", "load", "result", f"{goal.outcome}/s", "failed", "p50", metric),
             rows=[*map(self._row, steps), *self._overload_rows()],
@@ -78,6 +80,22 @@ class Result:
             main_run=self._passing.trial if self._passing is not None else None,
             charts=[(f"Response time ({metric}) against throughput", chart)] if chart else [],
         ).qualified_by([self._passing.trial] if self._passing else [], with_claims=False)  # the search has the limits
+
+    def _published(self, bounds: tuple[float, float, float] | None, breach: tuple[Step, Breach] | None) -> Published:
+        goal, steps = self._goal, self._finder.steps
+        invalid = [trial for trial in self._series.trials if trial.exit_code == EXIT_INVALID]
+        facts = [
+            *(("INVALID", f"run {trial.number:03}, {trial.label}: {trial.published_reason}") for trial in invalid[:1]),
+            *self._limit_facts(breach, breach[1].limit if breach else ""),
+            *(("class", f"{name}: {level_text(goal, rate)}") for name, rate in self._class_rates().items()),
+            *self._about_the_bound(is_published=True),
+            *self._cpu_facts(),
+            ("overload", {True: "recovers", False: "does not recover", None: "not shown"}[self._recovers()]),
+            *(("fault", spec.what) for spec in goal.faults),
+            *(("note", public(note)) for note in self._notes()),
+        ]
+        unmet = [f"{one.trial.number:03} {one.trial.label}: {one.published_reason}" for one in steps if not one.passed]
+        return Published(self._lead(bounds, is_published=True), facts, [("Steps that did not pass", unmet)])
 
     def _class_rates(self) -> dict[str, float]:
         """Return each `Load`'s part of the capacity."""
@@ -135,11 +153,11 @@ class Result:
                 break
         return found
 
-    def _limit_facts(self, breach: tuple[Step, Breach] | None) -> Iterator[tuple[str, str]]:
+    def _limit_facts(self, breach: tuple[Step, Breach] | None, what: str) -> Iterator[tuple[str, str]]:
         step = self._waiting_step()
         if breach:
             service = f"{step.waiting.service}; " if step and step.waiting and step.waiting.service else ""
-            yield "limit", f"{service}first broken at {level_text(self._goal, breach[0].level)}: {breach[1].text}"
+            yield "limit", f"{service}first broken at {level_text(self._goal, breach[0].level)}: {what}"
         if step and step.waiting:
             run = f"run {step.trial.number:03}, at {level_text(self._goal, step.level)}"
             yield "waiting", f"{waiting_text(step.waiting)} ({run})"
@@ -152,14 +170,15 @@ class Result:
         least = "at least " if self._at_least else "" if self._is_confirmed else "about "
         return f"{least}{per_second(self._passing.throughput_per_s)} {self._goal.unit}/s"
 
-    def _lead(self, bounds: tuple[float, float, float] | None) -> str:
+    def _lead(self, bounds: tuple[float, float, float] | None, *, is_published: bool = False) -> str:
         goal = self._goal
         limits = " and ".join(self._limit_names())
         if self._passing is None or bounds is None:
             if self._failing is None:
                 return "no step finished"
             lowest = level_text(goal, self._failing.level)
-            return f"no load was confirmed to meet {limits}; at {lowest}: {self._failing.reason}"
+            reason = self._failing.published_reason if is_published else self._failing.reason
+            return f"no load was confirmed to meet {limits}; at {lowest}: {reason}"
         users = "" if goal.by_rate else f" from {level_text(goal, self._passing.level)}"
         lower, upper = per_second(bounds[0]), per_second(bounds[2])
         spread = "" if self._at_least else " (within 1%)" if lower == upper else f" (between {lower} and {upper})"
@@ -173,7 +192,7 @@ class Result:
         saturated = (step for step in reversed(self._finder.steps) if step.level == passing.level and step.generator)
         return next(saturated, passing)
 
-    def _about_the_bound(self) -> Iterator[tuple[str, str]]:
+    def _about_the_bound(self, *, is_published: bool = False) -> Iterator[tuple[str, str]]:
         passing, failing = self._passing, self._failing
         step = self._limiting_step()
         if step is None or passing is None:
@@ -181,14 +200,14 @@ class Result:
         where = f"at {level_text(self._goal, step.level)}"
         if not self._at_least:
             if self._first_breach() != (step, step.breaches[0]):
-                yield "earlier", f"{where}, {step.reason}"
+                yield "earlier", f"{where}, {step.published_reason if is_published else step.reason}"
         elif step.generator:
             load = self._series.base.plan.load
             workers = 2 * max(1, load.workers) if load.workers or load.kubernetes else "auto"
             advice = f"add processes with --workers {workers}; each needs a free core"
             yield "limit", f"not reached: {where} the load generator {step.generator}; {advice}"
         elif failing is not None:
-            yield "limit", f"not reached: {where}, {failing.doubt}"
+            yield "limit", f"not reached: {where}, {failing.published_reason if is_published else failing.doubt}"
         elif self._is_confirmed:
             option = "--max-users" if not self._goal.by_rate and step.level >= self._goal.max_users else "--max-rate"
             yield "limit", f"not reached within {option}"

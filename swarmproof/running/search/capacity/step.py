@@ -105,6 +105,14 @@ class Step:
         cause = f" ({self.failure})" if self.fail_ratio and self.failure else ""
         return self.doubt or (self.breaches[0].text + cause if self.breaches else "")
 
+    @property
+    def published_reason(self) -> str:
+        """What a file for CI has in place of `reason`, which may quote a reply or a log."""
+        if self.doubt:
+            return f"inconclusive: the load generator {self.generator}" if self.generator else "inconclusive"
+        broken = ", ".join(dict.fromkeys(breach.limit for breach in self.breaches))
+        return f"broken: {broken}" if broken else ""
+
     def to_json(self) -> dict[str, Any]:
         times = {"p50_ms": self.p50_s, "p99_ms": self.p99_s, "latency_ms": self.latency_s}
         return {

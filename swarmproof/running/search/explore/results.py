@@ -14,13 +14,15 @@ from swarmproof.running.search.series import Series
 from swarmproof.running.search.summary import (
     COST_COLUMNS,
     NOT_CHECKED,
+    Published,
     Row,
     Summary,
     cost_cells,
+    published_reasons,
     reasons_of,
     shown_path,
 )
-from swarmproof.running.search.trial import SEVERITY, worst_code, worst_of
+from swarmproof.running.search.trial import SEVERITY, Trial, worst_code, worst_of
 from swarmproof.running.search.waiting import waiting_cell, waiting_json
 
 _UNSELECTED = "not selected by --service or --kind"
@@ -39,32 +41,38 @@ def summary_of(explorer: Explorer, series: Series) -> Summary:
     untried = list(_untried(explorer, series))
     repeated = {number for one in shown for number in one.repeated}
     has_waiting = any(waiting_cell(one.worst.waiting) for one in shown)
+    facts = [*_facts(series, shown, len(untried)), *_trigger_facts(explorer)]
+    not_tried = "Not tried", _grouped(untried)
     return Summary(
         f"Explore: {plan.title or series.base.name}",
         headline_of(code)[0],
         _lead(explorer, tried),
         code,
-        facts=[*_facts(series, shown, len(untried)), *_trigger_facts(explorer)],
+        Published(_lead(explorer, tried, is_published=True), [*facts], [published_reasons(series.trials), not_tried]),
+        facts=facts,
         columns=("service", "fault", "verdict", "runs", *COST_COLUMNS, *["waiting at"] * has_waiting),
         rows=[_row(one, has_waiting=has_waiting) for one in shown],
         lists=[
             reasons_of(
                 [one for one in series.trials if one.counts], dict.fromkeys(repeated, "repeated with more time")
             ),
-            ("Not tried", _grouped(untried)),
+            not_tried,
         ],
         data={"rows": list(map(_row_json, shown)), "not_tried": untried, "shortest_trigger": _trigger_json(explorer)},
         fills_budget=True,
     ).qualified_by(series.trials)
 
 
-def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
+def _lead(explorer: Explorer, tried: list[Experiment], *, is_published: bool = False) -> str:
+    def reason(trial: Trial) -> str:
+        return trial.published_reason if is_published else trial.reason
+
     if not explorer.baseline.trials:
         return "no run finished"
     if not explorer.is_baseline_sound:
-        return f"the run without faults did not pass, so no fault was tried: {explorer.baseline.worst.reason}"
+        return f"the run without faults did not pass, so no fault was tried: {reason(explorer.baseline.worst)}"
     if explorer.lacks_control(explorer.control) and not any(one.is_invalid for one in tried):
-        return f"the run at a fixed rate did not pass, even without a fault: {explorer.control.worst.reason}"
+        return f"the run at a fixed rate did not pass, even without a fault: {reason(explorer.control.worst)}"
     if not tried:
         return "no fault was tried"
     invalid = [one for one in tried if one.is_invalid]
@@ -73,7 +81,7 @@ def _lead(explorer: Explorer, tried: list[Experiment]) -> str:
         others = f", but {doubtful} of them did not pass" if doubtful else ""
         return f"no violation under {some(len(tried), 'fault')}{others}"
     first = min(invalid, key=lambda one: one.worst.number)
-    violation = first.worst.short_reason
+    violation = first.worst.published_reason if is_published else first.worst.short_reason
     return f"{len(invalid)} of {some(len(tried), 'fault')} caused a violation; first {first.worst.label}: {violation}"
 
 

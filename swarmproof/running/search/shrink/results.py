@@ -23,7 +23,15 @@ from swarmproof.running.search.series import Series, Settings
 from swarmproof.running.search.shrink.cases import Case, Reductions
 from swarmproof.running.search.shrink.finding import InvalidRun, read_finding
 from swarmproof.running.search.shrink.shrinker import MEASURED_RUNS, WANTED_HITS, Shrinker, Tally
-from swarmproof.running.search.summary import NOT_CHECKED, Row, Summary, reasons_of, shown_path
+from swarmproof.running.search.summary import (
+    NOT_CHECKED,
+    Published,
+    Row,
+    Summary,
+    published_reasons,
+    reasons_of,
+    shown_path,
+)
 from swarmproof.running.search.trial import Trial
 from swarmproof.running.search.variants import Values
 from swarmproof.targets.runtime.errors import TargetError
@@ -149,16 +157,15 @@ class _Shrinking:
             elif tally.runs < MEASURED_RUNS:
                 lead += f"; only {tally.runs} of {MEASURED_RUNS} runs were made"
         others = [trial for trial in self._series.trials if trial.counts and not self._is_hit(trial)]
+        facts = [("before", str(self._original)), *(self._facts(best, tally, files[-1]) if files else ())]
+        facts += [("error", problem) for problem in problems]
         return Summary(
             f"Shrink: {self._finding.base.plan.title or self._finding.base.name}",
             headline,
             lead,
             EXIT_HARNESS if problems else EXIT_VALID if shrinker.is_reliable else EXIT_UNKNOWN,
-            facts=[
-                ("before", str(self._original)),
-                *(self._facts(best, tally, files[-1]) if files else ()),
-                *(("error", problem) for problem in problems),
-            ],
+            Published(lead, [*facts], [("Runs with another outcome", published_reasons(others)[1])]),
+            facts=facts,
             columns=("plan", "faults", "failed in the search", "failed when measured"),
             rows=[self._row(case, trials) for case, trials in self._trials.items()],
             lists=[("Runs with another outcome", reasons_of(others)[1])],
