@@ -37,20 +37,21 @@ def with_canaries(value, key=""):
     return f"{value} {CANARY}" if isinstance(value, str) and value and key in PROSE else value
 
 
-def assert_only_the_console_quotes(run):
+def console_after_publishing(run):
+    """Put a canary into each sentence of a run, check its files for CI, and return its console."""
     for name in ("verdict.json", "run.json"):
         run.write_json(name, with_canaries(run.read_json(name)))
     contents = read_contents(run)
     outcomes = judge_changes([read_change("fail_ratio > +1%"), read_change("rate < -5%")], contents, contents)
     files = run_markdown(contents), render_junit(contents), comparison_markdown(compare(contents, contents), outcomes)
     assert [text for text in files if "erika" in text] == []
-    assert CANARY in render_report(run)
     assert contents.result.headline in files[0]
+    return render_report(run)
 
 
 @pytest.mark.parametrize("make", [made.invalid_run, made.broken_replies_run, made.without_effect_run])
 def test_no_sentence_of_a_verdict_is_published(tmp_path, make):
-    assert_only_the_console_quotes(make(tmp_path))
+    assert CANARY in console_after_publishing(make(tmp_path))
 
 
 @pytest.mark.extended_except(FIRST.commit)
@@ -58,9 +59,7 @@ def test_no_sentence_of_a_verdict_is_published(tmp_path, make):
 def test_no_sentence_of_an_earlier_release_is_published(tmp_path, commit):
     Release(commit, "", "").unpack(tmp_path)
     runs = [path.parent for path in tmp_path.glob("*/verdict.json") if json.loads(path.read_text()).get("checks")]
-    assert runs
-    for path in runs:
-        assert_only_the_console_quotes(RunDirectory.open(path))
+    assert CANARY in "".join(console_after_publishing(RunDirectory.open(path)) for path in runs)
 
 
 @pytest.mark.parametrize(

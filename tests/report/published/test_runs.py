@@ -84,7 +84,7 @@ def test_replies_are_on_the_console_and_in_the_report_but_in_no_file_for_ci(tmp_
 @pytest.mark.extended
 @pytest.mark.parametrize(
     "words",
-    [("run", "--repeat=2"), ("explore",), ("capacity", "--hold=3s", "--warm-up=1s")],
+    [("run", "--repeat=2"), ("explore",), ("capacity", "--hold=4s", "--warm-up=1s", "--by=users", "--max-users=2")],
     ids=lambda words: words[0],
 )
 def test_a_series_quotes_replies_except_in_markdown(tmp_path, words):

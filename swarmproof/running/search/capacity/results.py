@@ -90,7 +90,7 @@ class Result:
             *(("class", f"{name}: {level_text(goal, rate)}") for name, rate in self._class_rates().items()),
             *self._about_the_bound(is_published=True),
             *self._cpu_facts(),
-            ("overload", {True: "recovers", False: "does not recover", None: "not shown"}[self._recovers()]),
+            ("overload", {True: "recovers", False: "does not recover", None: "not established"}[self._recovers()]),
             *(("fault", spec.what) for spec in goal.faults),
             *(("note", public(note)) for note in self._notes()),
         ]
