@@ -13,6 +13,8 @@ from tests.stored.figures import differences, execute, figures_of
 from tests.stored.releases import DATA, FIRST, RELEASES, SEARCHES, WITH_FIGURES, corrections
 from tests.support.processes import ROOT, ServerProcess, wait_until
 
+#: The compatibility check also runs users' programs, and names each as `SUBJECT: NAME`.
+OF_A_PROGRAM = re.compile(r"[a-z]+: [\w-]+")
 ABSOLUTE_PATH = re.compile(rb"(?<![\w./-])/(?:home|root|tmp|Users|work)/[\w./-]*")
 
 
@@ -56,7 +58,9 @@ def test_an_archive_has_its_runs_and_no_absolute_path(release):
 
 def test_every_correction_has_a_reason_and_a_command():
     checks = {release.check_name(command) for release in WITH_FIGURES for command in release.recorded()}
-    assert [row for row in corrections() if not (row["reason"] and row["check"] in checks)] == []
+    of_stored_runs = [row for row in corrections() if not OF_A_PROGRAM.fullmatch(row["check"])]
+    assert [row for row in of_stored_runs if row["check"] not in checks] == []
+    assert all(row["reason"] for row in corrections())
 
 
 @each(WITH_FIGURES)
