@@ -21,7 +21,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.fixed import Mix
-from swarmproof.users.http.ids import owner
+from swarmproof.users.http.ids import is_echoed, owner
 from swarmproof.users.http.messages.reader import Answer, HttpReader
 from swarmproof.users.http.transport.connecting import connect
 from swarmproof.users.http.transport.connection import NotTaken
@@ -65,7 +65,7 @@ class HttpFastPath(FastPath):
         self.shots = [shot for shot, _ in mix]
         self._drawn = _drawn(tuple(weight for _, weight in mix))
         self._at = random.randrange(len(self._drawn))
-        self._plain = [b"" if shot.body.data or not shot.form.names_id else shot.form.plain for shot in self.shots]
+        self._plain = [b"" if shot.body.data or not shot.form.takes_number else shot.form.plain for shot in self.shots]
         self._last = columns.numbers()  # the place in the mix of the request that was made alone
         self._notes: list[list[Note]] = columns.objects([])  # of those that were made together
         self._cookies: list[Cookies | None] = columns.objects(None)  # None: there are none
@@ -220,8 +220,7 @@ class HttpEngineConnection(StreamConnection):
             return 0
         ((place, request_id, _),) = self._notes
         raw = data[start:end]
-        digits = b"%016x" % request_id
-        echoed = digits.decode() if digits in raw else ""
+        echoed = is_echoed(raw, request_id)
         try:
             head = head_of(raw)
         except RemoteProtocolError:

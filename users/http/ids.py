@@ -4,9 +4,13 @@ Each request goes with an id of this process, unless the script sends one itself
 its request is right. One with the id of another request was meant for that one, or comes from a cache
 (`users.http.caches`). An id that is neither is the server's own, and tells nothing.
 
-An id is 32 hexadecimal digits, as a trace's: twelve that are the same for all processes of ours, so that no id that a
-server makes up is taken for one; four that are a checksum of the URL's path and query, so that any process can tell
-what was requested; sixteen of the request (`load.connections.request_ids`).
+An id is 32 hexadecimal digits, as a trace's: sixteen of the request (`load.connections.request_ids`); twelve that are
+the same for all processes of ours, so that no id that a server makes up is taken for one; four that are a checksum of
+the URL's path and query, so that any process can tell what was requested.
+
+The request's digits look random, and come first because Envoy samples by the first eight of `X-Request-Id`. The
+samplers of OpenTelemetry read either half of a trace's id, depending on their language. So in `traceparent` the
+request's digits come last, and the others are masked with a number that follows from them.
 """
 
 from collections import OrderedDict
@@ -24,9 +28,9 @@ HEADERS: Final = ("X-Request-Id", "traceparent")
 MAX_REMEMBERED: Final = 65_536
 
 _OURS: Final = "73776d70726f"
-_ID: Final = pattern(_OURS + "([0-9a-f]{4})([0-9a-f]{16})")
+_OURS_VALUE: Final = int(_OURS, 16)
+_ID: Final = pattern("([0-9a-f]{16})([0-9a-f]{16})(?![0-9a-f])")
 _HEX: Final = [b"%02x" % number for number in range(256)]
-_MARK: Final = _OURS.encode()
 own: OrderedDict[str, bytes] = OrderedDict()  # with the tag of the URL
 
 
@@ -44,22 +48,44 @@ def url_tag(target: bytes) -> bytes:
     return _HEX[crc32(path) & 0xFF] + _HEX[crc32(query) & 0xFF]
 
 
+def is_trace(id_header: str) -> bool:
+    return id_header.lower() == "traceparent"
+
+
 def end_of_head(id_header: str) -> bytes:
-    """The end of a request's head, with places for the URL's tag and the id's number; b"" without a header for it."""
+    """The end of a request's head; b"" without a header for the id.
+
+    It has places for the id's number and the URL's tag, or one for the `trace_id`.
+    """
     if not id_header:
         return b""
-    digits = f"{_OURS}%b%016x"
-    value = f"00-{digits}-{_OURS}0001-01" if id_header.lower() == "traceparent" else digits
+    value = f"00-%032x-{_OURS}0001-01" if is_trace(id_header) else f"%016x{_OURS}%b"
     return f"{id_header}: {value}\r\n\r\n".encode("latin-1")
 
 
-def echo_in(raw: bytes, request_id: int) -> bytes:
-    """The part of this request's id that varies, if the head `raw` has it; else b""."""
-    digits = b"%016x" % request_id
-    at = raw.find(digits)
-    if at < 0:
-        return b""
-    return raw[at - 4 : at + 16] if raw.startswith(_MARK, at - 16) else digits
+def trace_id(request_id: int, tag: bytes) -> int:
+    return ((_OURS_VALUE << 16 | int(tag, 16)) ^ _mask(request_id)) << 64 | request_id
+
+
+def _mask(request_id: int) -> int:
+    """The middle of its square, which depends on all of its bits."""
+    return request_id * request_id >> 32 & 0xFFFF_FFFF_FFFF_FFFF
+
+
+def _read(value: str) -> tuple[str, bytes] | None:
+    """The request's digits and the URL's tag, if this header value has an id of ours."""
+    for first, second in _ID.findall(value):
+        if second.startswith(_OURS):
+            return first, second[-4:].encode()
+        unmasked = int(first, 16) ^ _mask(int(second, 16))
+        if unmasked >> 16 == _OURS_VALUE:
+            return second, b"%04x" % (unmasked & 0xFFFF)
+    return None
+
+
+def is_echoed(raw: bytes, request_id: object) -> bool:
+    """Whether the head `raw` has this request's id."""
+    return isinstance(request_id, int) and raw.find(b"%016x" % request_id) >= 0
 
 
 def owner(echoed: Iterable[tuple[str, str]], sent: tuple[str, ...], tag: bytes) -> tuple[str, Match]:
@@ -69,8 +95,8 @@ def owner(echoed: Iterable[tuple[str, str]], sent: tuple[str, ...], tag: bytes) 
             continue
         if value in own:
             return value, _compare(own[value], tag)
-        if found := _ID.search(value):
-            return found[2], _compare(found[1].encode(), tag)
+        if found := _read(value):
+            return found[0], _compare(found[1], tag)
     return "", Match.NONE
 
 
@@ -101,10 +127,10 @@ def stranger(
             continue
         if value in own:
             return CROSSED, "", f"its {name} belongs to another request: {value[:80]}"
-        found = _ID.search(value)
+        found = _read(value)
         if found is None:
             continue
-        number = int(found[2], 16)
+        number = int(found[0], 16)
         origin, here = ids.origin(number), ids.origin(request_id)
         if number == request_id or here is None:
             continue

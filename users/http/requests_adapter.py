@@ -10,7 +10,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from urllib3 import HTTPHeaderDict, HTTPResponse
 
-from swarmproof.load.connections.transport import client_context
+from swarmproof.load.connections.trust import Trust
 from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.messages.encoder import body_of, encoder_for
@@ -19,6 +19,7 @@ from swarmproof.users.http.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.pool import Pool
 from swarmproof.users.http.transport.round_trips import RoundTrips, Trip
+from swarmproof.users.http.transport.tls import contexts_of
 
 _MAX_CONNECTIONS: Final = 10
 _PIECE_BYTES: Final = 65_536
@@ -61,7 +62,7 @@ class Http2Adapter(HTTPAdapter):
     def send(self, request: Any, stream: bool = False, timeout: Any = None, *_: Any, **__: Any) -> requests.Response:
         connect_s, read_s = (one or _TIMEOUT_S for one in (timeout if isinstance(timeout, tuple) else (timeout,) * 2))
         if (pool := self._pools.get((connect_s, read_s))) is None:
-            terms = Terms(connect_s, read_s, 0, lambda: client_context(""), http2=True)
+            terms = Terms(connect_s, read_s, 0, Trust(), contexts_of(Trust()), http2=True)
             pool = self._pools[connect_s, read_s] = Pool(terms, _MAX_CONNECTIONS, 1, None)
         try:
             encoder = encoder_for(parse_base("/".join(request.url.split("/")[:3])), (), "", False)

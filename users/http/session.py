@@ -14,7 +14,7 @@ from geventhttpclient.header import Headers
 
 from swarmproof.load.connections.call import Call
 from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import observe_resend
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import IDLE_FROM_NS, observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
 from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.records.service.control_counts import control_counts
@@ -46,7 +46,7 @@ from swarmproof.users.http.session_state import SessionState
 from swarmproof.users.http.transport.attempts import exchange_observed, log_unless_skipped, wants_decision
 from swarmproof.users.http.transport.connecting import unfinished_ns
 from swarmproof.users.http.transport.connection import NotTaken
-from swarmproof.users.http.transport.round_trips import Trip, may_repeat
+from swarmproof.users.http.transport.round_trips import REPEATABLE, Trip, may_repeat
 
 _BREAKER_OPEN: Final = "refused by the circuit breaker"
 #: The keyword with which `intercept` enters `request` again.
@@ -181,6 +181,8 @@ class FastHttpSession(SessionState):
         address = template.address
         server = self._home if address is self._home_address or address is None else self._pool.to(address)
         free, connection = server.free, None
+        if free and (template.method not in REPEATABLE or intended_ns - free[-1].call.return_ns >= IDLE_FROM_NS):
+            free[-1].close_if_stale(template.method in REPEATABLE)
         if free and free[-1].is_open and self._pool.depth == 1 and not (stream or outcome or template.method == "HEAD"):
             connection = free.pop()
             call = connection.call

@@ -8,10 +8,8 @@ class Visitor(FastHttpUser):
         self.client.get("/")
 """
 
-import os
 import ssl
 from collections.abc import Callable, Mapping
-from functools import lru_cache
 from typing import Any, ClassVar
 from weakref import WeakKeyDictionary
 
@@ -21,7 +19,7 @@ from locust.user.users import RestMixin
 
 from swarmproof.load import options
 from swarmproof.load.client import hurries, wants_kernel_times
-from swarmproof.load.connections.transport import client_context
+from swarmproof.load.connections.trust import Trust
 from swarmproof.load.engine.connection import EngineConnection
 from swarmproof.load.engine.loop import engine_of_this_thread
 from swarmproof.load.engine.turns import turns_of
@@ -37,7 +35,7 @@ from swarmproof.users.http.recording import recording_of
 from swarmproof.users.http.session import FastHttpSession
 from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.pool import Pool
-from swarmproof.users.http.transport.tls import context_from, factory_of
+from swarmproof.users.http.transport.tls import contexts_of, factory_of
 
 options.offer("depth", "engine", "tls_ca")
 
@@ -48,8 +46,8 @@ MAX_BODY_BYTES = 64 * 1_048_576
 class FastHttpUser(ProtocolUser, RestMixin[Any]):
     """An abstract HTTP user with the API of Locust's `FastHttpUser`: change the import and keep the locustfile.
 
-    `self.client` is a `FastHttpSession`. The class attributes are Locust's, with the same defaults, plus
-    `http2`, `max_body_bytes`, `request_id_header` and `engine_mix`.
+    `self.client` is a `FastHttpSession`. The class attributes are Locust's, with the same defaults except for
+    `insecure`, plus `http2`, `max_body_bytes`, `request_id_header` and `engine_mix`.
     """
 
     abstract = True
@@ -65,8 +63,8 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
     max_redirects: int = 30
     #: How often an unanswered request is retried, unless its method is not idempotent, such as POST.
     max_retries: int = 0
-    #: Whether to accept any TLS certificate.
-    insecure: bool = True
+    #: Whether to accept any TLS certificate; by default only on loopback. With `--tls-ca`, all are verified.
+    insecure: bool | None = None
     #: Sent with every request.
     default_headers: dict[str, Any] | None = None
     #: The most connections from one user to one server, for tasks that spawn greenlets.
@@ -143,6 +141,8 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
             pool = Pool(terms, concurrency, self.depth, on_stray)
         else:
             pool = _shared_pool(self.client_pool, terms, self.depth, on_stray)
+        if (home := target.place.address).tls and terms.verifies(home.host):
+            contexts_of(terms.trust)(True)  # reading the CAs is no part of the first request's time
         return FastHttpSession(
             self,
             encoder,
@@ -156,19 +156,13 @@ class FastHttpUser(ProtocolUser, RestMixin[Any]):
         if (self.proxy_host is None) != (self.proxy_port is None):
             raise options.OptionMistake(f"{type(self).__name__} needs both proxy_host and proxy_port, or neither")
         proxy = None if self.proxy_host is None else (self.proxy_host, int(self.proxy_port or 0))
-        ca_file: str = options.value(self.environment.parsed_options, "tls_ca")
-        context: Callable[[], ssl.SSLContext]
-        if self.ssl_context_factory is not None:
-            context = context_from(factory_of(self), ca_file, insecure=bool(self.insecure))
-        elif ca_file or not self.insecure:
-            context = lambda: client_context(ca_file)  # noqa: E731
-        else:
-            context = _trusting
+        trust = Trust.of(self, self.environment.parsed_options)
         return Terms(
             float(self.connection_timeout),
             float(self.network_timeout),
             int(self.max_body_bytes),
-            context,
+            trust,
+            contexts_of(trust, None if self.ssl_context_factory is None else factory_of(self)),
             proxy,
             wants_kernel_times(self),
             hurries=hurries(self),
@@ -183,19 +177,8 @@ def without_credentials(host: str) -> str:
     return f"{scheme}{separator}{authority.rpartition('@')[2]}{slash}{path}" if separator else host
 
 
-@lru_cache(maxsize=1)
-def _trusting() -> ssl.SSLContext:
-    """A context that takes any certificate. Without CAs: OpenSSL would search them in each handshake all the same."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if key_log := os.environ.get("SSLKEYLOGFILE"):  # as the default context does
-        context.keylog_filename = key_log
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
-
-
-#: For each `client_pool`, by whether its users want HTTP/2.
-_shared: WeakKeyDictionary[HTTPClientPool, dict[bool, Pool]] = WeakKeyDictionary()
+#: For each `client_pool`, by whether its users want HTTP/2, and by what they verify.
+_shared: WeakKeyDictionary[HTTPClientPool, dict[tuple[bool, Trust], Pool]] = WeakKeyDictionary()
 # Of geventhttpclient's pool, with its defaults.
 _POOL_DEFAULTS = {"concurrency": 1, "connection_timeout": 5.0, "network_timeout": 5.0}
 _POOL_KNOWN = {*_POOL_DEFAULTS, "insecure", "ssl_context_factory", "proxy_host", "proxy_port"}
@@ -204,7 +187,7 @@ _POOL_KNOWN = {*_POOL_DEFAULTS, "insecure", "ssl_context_factory", "proxy_host",
 def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any) -> Pool:
     """The connections of all users that have this `client_pool`, with its settings. Raises OptionMistake."""
     pools = _shared.setdefault(given, {})
-    pool = pools.get(terms.http2)
+    pool = pools.get(key := (terms.http2, terms.trust))
     if pool is None:
         settings = {**_POOL_DEFAULTS, **given.client_args}
         unknown = sorted(set(settings) - _POOL_KNOWN)
@@ -217,9 +200,7 @@ def _shared_pool(given: HTTPClientPool, terms: Terms, depth: int, on_stray: Any)
         }
         if "proxy_host" in settings:
             changes["proxy"] = settings["proxy_host"], settings["proxy_port"]
-        if settings.get("ssl_context_factory"):
-            changes["context"] = context_from(settings["ssl_context_factory"], "", insecure=settings.get("insecure"))
-        elif "insecure" in settings:
-            changes["context"] = _trusting if settings["insecure"] else lambda: client_context("")
-        pool = pools[terms.http2] = Pool(terms._replace(**changes), settings["concurrency"], depth, on_stray)
+        if (factory := settings.get("ssl_context_factory")) or "insecure" in settings:
+            changes["contexts"] = contexts_of(terms.trust, factory)
+        pool = pools[key] = Pool(terms._replace(**changes), settings["concurrency"], depth, on_stray)
     return pool

@@ -78,12 +78,14 @@ def client_context(ca_file: str) -> ssl.SSLContext:
 class TlsFilter:
     """One TLS client session without a socket. `ssl.SSLError` from any method means that the session is dead."""
 
-    __slots__ = ("_incoming", "_outgoing", "_records", "_tls")
+    __slots__ = ("_incoming", "_outgoing", "_records", "_tls", "has_ended")
 
     def __init__(self, server_name: str, context: ssl.SSLContext | None = None, protocols: Sequence[str] = ()) -> None:
         """`protocols` are offered by ALPN."""
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
+        #: Whether `receive` has read the server's close_notify.
+        self.has_ended = False
         context = context or client_context("")
         if protocols:
             context.set_alpn_protocols(protocols)
@@ -139,8 +141,12 @@ class TlsFilter:
                 pieces.append(piece)
                 if not incoming.pending:
                     break
-        except ssl.SSLWantReadError, ssl.SSLZeroReturnError:
+            else:
+                self.has_ended = True
+        except ssl.SSLWantReadError:
             pass
+        except ssl.SSLZeroReturnError:
+            self.has_ended = True
         return b"".join(pieces)
 
     def receive_into(self, data: bytes, space: memoryview) -> tuple[int, bytes]:

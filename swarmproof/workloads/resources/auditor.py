@@ -18,6 +18,7 @@ from gevent.lock import RLock
 from swarmproof.core.json_members import leaves
 from swarmproof.core.message import Message
 from swarmproof.core.redaction import redact
+from swarmproof.load.connections.trust import Trust
 from swarmproof.load.final_reading.phase import FinalReadPhase
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_response
 from swarmproof.records.histories import ledgers
@@ -114,6 +115,7 @@ class Auditor:
         if "login" in values:
             base_url, headers, query, verify, cert, is_http2 = values["login"]
             cert = tuple(cert) if isinstance(cert, list) else cert
+            verify = Trust(*verify) if isinstance(verify, list | tuple) else verify
             login = Login(base_url, tuple(map(tuple, headers)), tuple(map(tuple, query)), verify, cert, is_http2)
             insort(self._logins[ref[:_USER_LENGTH]], (ref, login), key=lambda pair: pair[0])
         elif "unlisted" in values:

@@ -16,8 +16,10 @@ from locust.runners import MasterRunner, Runner, WorkerRunner
 
 from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
+from swarmproof.load.connections.trust import Trust
 from swarmproof.records.tracking.call_log import unobserved
 from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
+from swarmproof.workloads.ledger.readers.trusting import TrustingSession, trust_of
 from swarmproof.workloads.resources.api import Api, Exchange
 from swarmproof.workloads.resources.clients import Call, covered
 from swarmproof.workloads.resources.endpoint import Endpoint, Request
@@ -43,7 +45,7 @@ class Login(NamedTuple):
     base_url: str
     headers: tuple[tuple[str, str], ...]
     query: tuple[tuple[str, str], ...]
-    verify: bool | str
+    verify: bool | str | Trust
     cert: Any
     is_http2: bool = False
 
@@ -55,7 +57,8 @@ class Login(NamedTuple):
             verify, cert = call.arguments.get("verify", session.verify), call.arguments.get("cert", session.cert)
             url = request.url
         else:
-            verify, cert, url = not getattr(session.user, "insecure", True), None, request.url
+            user, cert, url = session.user, None, request.url
+            verify = (user and trust_of(user, user.environment)) or not getattr(user, "insecure", True)
             if session.auth_header:
                 headers.setdefault("authorization", session.auth_header)
             host = urlsplit(base_url).hostname or ""
@@ -64,7 +67,7 @@ class Login(NamedTuple):
                 headers.setdefault("cookie", "; ".join(f"{one.name}={one.value}" for one in cookies))
         kept = sorted(pair for pair in headers.items() if not _NOT_LOGIN.match(pair[0]))
         query = tuple(parse_qsl(urlsplit(str(url)).query)) if call.method in ("POST", "PUT") else ()
-        verify = verify if isinstance(verify, bool) else str(verify)
+        verify = verify if isinstance(verify, bool | Trust) else str(verify)
         return cls(base_url, tuple(kept), query, verify, cert, getattr(response, "http_version", "") == "HTTP/2")
 
     def without(self, *endpoints: Endpoint | None) -> Login:
@@ -77,7 +80,7 @@ class Login(NamedTuple):
             query=tuple(pair for pair in self.query if pair[0] not in query),
         )
 
-    def apply(self, session: requests.Session) -> None:
+    def apply(self, session: TrustingSession) -> None:
         session.headers.update(dict(self.headers))
         session.params, session.verify, session.cert = dict(self.query), self.verify, self.cert
         session.trust_env = False  # as in Locust's clients
@@ -102,10 +105,10 @@ class Login(NamedTuple):
                     remember_secret(part)
 
 
-class OwnSession(requests.Session):
+class OwnSession(TrustingSession):
     """For swarmproof's own requests, which are neither in the statistics nor taken for the script's."""
 
-    def send(self, request: Any, **options: Any) -> requests.Response:
+    def send(self, request: Any, **options: Any) -> Any:
         with covered(), unobserved(), TURNS.take(request.method, is_own=True):
             return super().send(request, **options)
 

@@ -30,7 +30,7 @@ def violations_of(
     def answer(head: bytes) -> bytes:
         ids.append(re.findall(r"X-Request-Id: (\S+)", head.decode())[0])
         owner = owners[len(ids) - 1]
-        return ok(b"fine", field, f"X-Request-Id: {ids[0][:16] + '5' * 16 if owner is None else ids[owner]}")
+        return ok(b"fine", field, f"X-Request-Id: {'5' * 16 + ids[0][16:] if owner is None else ids[owner]}")
 
     server = Scripted(b"")
     server.on_head = answer

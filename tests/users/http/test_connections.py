@@ -57,7 +57,7 @@ def https(certificate: tuple[str, str]) -> Iterator[Any]:
 
 
 @pytest.mark.further
-def test_any_certificate_will_do_unless_the_class_says_otherwise(https: Any) -> None:
+def test_any_certificate_will_do_on_loopback_unless_the_class_says_otherwise(https: Any) -> None:
     class Careful(FastHttpUser):
         abstract = True
         insecure = False
@@ -67,7 +67,8 @@ def test_any_certificate_will_do_unless_the_class_says_otherwise(https: Any) -> 
     assert not heard.bad
     with in_process(Careful, https.url) as (user, heard):
         assert user.client.get("/").status_code == 0
-    assert heard.bad == {("/", "TLS certificate refused: self-signed certificate"): 1}
+    advice = "use --tls-ca FILE, or set insecure = True"
+    assert heard.bad == {("/", f"TLS certificate refused: self-signed certificate; {advice}"): 1}
 
 
 @pytest.mark.further

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import BadUrl
-from swarmproof.users.http.ids import end_of_head, remember, url_tag
+from swarmproof.users.http.ids import end_of_head, is_trace, remember, trace_id, url_tag
 from swarmproof.users.http.messages.bodies import (
     JSON,
     MULTIPART,
@@ -90,9 +90,18 @@ class Form(NamedTuple):
     with_body: bytes
     names_id: bool
     is_chunked: bool = False
+    #: The URL's tag, if the id is that of a trace.
+    trace_tag: bytes = b""
+
+    @property
+    def takes_number(self) -> bool:
+        """Whether `plain % request_id` is the request without cookies and body."""
+        return self.names_id and not self.trace_tag
 
     def write(self, cookies: bytes, request_id: int, body: bytes = b"") -> bytes:
         """All of it."""
+        if self.trace_tag:
+            request_id = trace_id(request_id, self.trace_tag)
         if self.is_chunked:
             return self.with_cookies % ((cookies, request_id) if self.names_id else cookies) + in_chunks(body)
         if body:
@@ -120,6 +129,7 @@ class Encoder:
         # What precedes a path in the request line; None if the host's URL has a query.
         self._above = None if "?" in above else "" if above == "/" else above
         self._id_header = id_header
+        self._is_trace = is_trace(id_header)
         self.end = end_of_head(id_header)
 
     def with_base(self, base: Base) -> Encoder:
@@ -197,8 +207,10 @@ class Encoder:
             head += cookies.line(template.cookie_url)
         if fields.own_ids:
             remember(fields.own_ids, template.tag)
+        elif self._is_trace:
+            return head + self.end % trace_id(request_id, template.tag) + payload
         elif self.end:
-            return head + self.end % (template.tag, request_id) + payload
+            return head + self.end % (request_id, template.tag) + payload
         return head + b"\r\n" + payload
 
     def form(self, template: Template) -> Form:
@@ -206,11 +218,12 @@ class Encoder:
         names_id = bool(self.end) and not template.fields.own_ids
         end = self.end.replace(b"%b", template.tag) if names_id else b"\r\n"
         head = template.lines.replace(b"%", b"%%")
+        trace_tag = template.tag if self._is_trace else b""
         if template.fields.is_chunked:
-            return Form(b"", head + b"%b" + end, b"", names_id, is_chunked=True)
+            return Form(b"", head + b"%b" + end, b"", names_id, is_chunked=True, trace_tag=trace_tag)
         length = b"Content-Length: 0\r\n" if template.tells_length else b""
         with_body = head + b"Content-Length: %d\r\n%b" + end
-        return Form(head + length + end, head + length + b"%b" + end, with_body, names_id)
+        return Form(head + length + end, head + length + b"%b" + end, with_body, names_id, trace_tag=trace_tag)
 
     def full_url(self, url: str) -> str:
         """With the host before it, if it has none."""

@@ -10,7 +10,7 @@ from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http2.compression import Field
 from swarmproof.records.measurements.violations import SHAPE
 from swarmproof.users.http.failures import Malformed
-from swarmproof.users.http.ids import echo_in
+from swarmproof.users.http.ids import is_echoed
 from swarmproof.users.http.messages.decoding import too_large
 from swarmproof.users.http.messages.http2_messages import head_from
 from swarmproof.users.http.messages.reader import Answer
@@ -40,10 +40,10 @@ class ResponseReader(Exchange):
     def on_head(self, status: int, fields: list[Field], values: dict[bytes, bytes]) -> None:
         self.first_byte_ns = self._heard_ns()
         head = head_from(status, fields, values)
-        echoed = ""
-        if head.echoes and isinstance(self._request_id, int):
+        echoed = False
+        if head.echoes:
             ids = values.get(b"x-request-id", b"") + values.get(b"traceparent", b"")
-            echoed = echo_in(ids, self._request_id).decode("latin-1")
+            echoed = is_echoed(ids, self._request_id)
         answer = self._answer = Answer(head, b"", echoed)
         if self._streams:
             answer.stream = Stream(head.encoding)

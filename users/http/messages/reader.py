@@ -5,6 +5,7 @@ the order of their requests, and name none: what the oldest request under way wa
 pieces) is asked of the pending map.
 """
 
+import re
 from collections.abc import Sequence
 from io import SEEK_CUR, BytesIO
 from itertools import islice
@@ -24,7 +25,7 @@ from swarmproof.protocols.http_parsing.heads import (
     parse_with_llhttp,
     refuse_bare_line_feeds,
 )
-from swarmproof.users.http.ids import echo_in
+from swarmproof.users.http.ids import is_echoed
 from swarmproof.users.http.messages.decoding import too_large
 from swarmproof.users.http.streams import Stream
 
@@ -35,6 +36,7 @@ _LARGE_BODY_BYTES: Final = 65_536
 
 _END: Final = b"\r\n\r\n"
 _START: Final = b"HTTP/"
+_KEEP_ALIVE: Final = re.compile(rb"\n(?i:keep-alive:[^\r]*?\btimeout) *= *\"?(\d{1,9})\b").search
 _new: Final = object.__new__
 
 
@@ -50,13 +52,13 @@ class HttpCall(Call):
 
 
 class Answer:
-    """One response. `echoed`: the id of its request, if its head has it; `stream`: its body, if that still comes."""
+    """One response. `echoed`: whether its head has its request's id; `stream`: its body, if that still comes."""
 
     __slots__ = ("body", "closes", "echoed", "head", "stream")
 
     request_id = None  # its place in the order is all that it has
 
-    def __init__(self, head: Head, body: bytes, echoed: str = "", stream: Stream | None = None) -> None:
+    def __init__(self, head: Head, body: bytes, echoed: bool = False, stream: Stream | None = None) -> None:
         self.head = head
         self.closes = head.closes
         self.body = body
@@ -85,7 +87,8 @@ class HttpReader(Session):
         self._rest = b""  # of a head that is not complete
         self._head: Head | None = None  # whose body is being read
         self._previous: Head | None = None  # saves parsing it again after `whole`, or if the server repeats it
-        self._echoed = ""
+        self._unusual: Head | None = None  # the latest that llhttp has parsed
+        self._echoed = False
         self._is_head = False
         self._missing = 0
         self._pieces: list[Piece] = []
@@ -115,7 +118,7 @@ class HttpReader(Session):
         answer.head = head
         answer.closes = head.closes
         answer.body = body
-        answer.echoed = _echo(head, request_id) if head.echoes else ""
+        answer.echoed = is_echoed(head.raw, request_id) if head.echoes else False
         answer.stream = None
         return answer
 
@@ -149,6 +152,12 @@ class HttpReader(Session):
         self.is_between = True
         return self._answers.pop() if self._answers else None
 
+    def keep_alive_s(self) -> int:
+        """The timeout in the latest response's `Keep-Alive`, or 0."""
+        head = self._previous or self._unusual
+        found = None if head is None else _KEEP_ALIVE(head.raw)
+        return int(found[1]) if found else 0
+
     def example(self, reply: Any) -> bytes:
         return reply if isinstance(reply, bytes) else example(reply)
 
@@ -177,7 +186,7 @@ class HttpReader(Session):
                 refuse_bare_line_feeds(data)
                 self._rest = data
                 return b""
-            head = parse_with_llhttp(data[:end])
+            head = self._unusual = parse_with_llhttp(data[:end])
             if 100 <= head.status < 200 and head.status != 101:
                 return data[end:]  # the response is still to come
         self._begin(head)
@@ -187,7 +196,7 @@ class HttpReader(Session):
         calls = iter(self.pending.values())
         # Those that were answered by the same bytes are still in the map.
         call = next(islice(calls, len(self._answers), None) if self._answers else calls, None)
-        self._echoed = _echo(head, call.request_id) if head.echoes and call is not None else ""
+        self._echoed = is_echoed(head.raw, call.request_id) if head.echoes and call is not None else False
         self._is_head, streams = (call.is_head, call.streams) if isinstance(call, HttpCall) else (False, False)
         size = 0 if self._is_head else head.size
         self._head = head
@@ -262,10 +271,6 @@ class HttpReader(Session):
             self._pieces = []
         self._taken = 0
         self._head = self._chunks = self.large_body = None
-
-
-def _echo(head: Head, request_id: Any) -> str:
-    return echo_in(head.raw, request_id).decode("latin-1") if isinstance(request_id, int) else ""
 
 
 def example(answer: Answer) -> bytes:

@@ -1,8 +1,7 @@
 """From an address to a socket: through a proxy if there is one, with TLS as the user class wants it."""
 
 import math
-import ssl
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -10,13 +9,15 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from gevent import GreenletExit
 
 from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.load.connections.trust import Trust
+from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.heads import head_of, refuse_bare_line_feeds
 from swarmproof.records.measurements.metrics import TIME
 from swarmproof.records.recorder import recorder
 from swarmproof.users.http.failures import Refused
 from swarmproof.users.http.messages.reader import MAX_HEAD_BYTES
+from swarmproof.users.http.transport.tls import Contexts
 
 if TYPE_CHECKING:
     import _socket
@@ -25,17 +26,21 @@ _END: Final = b"\r\n\r\n"
 
 
 class Terms(NamedTuple):
-    """How to connect and how long to wait. `context` makes the TLS context of a connection; `hurries`: at full throttle
-    requests leave together (`swarmproof.load.timing.departures`)."""
+    """How to connect and how long to wait. `hurries`: at full throttle requests leave together
+    (`swarmproof.load.timing.departures`)."""
 
     connection_timeout_s: float
     network_timeout_s: float
     most_body_bytes: int
-    context: Callable[[], ssl.SSLContext]
+    trust: Trust
+    contexts: Contexts
     proxy: tuple[str, int] | None = None
     kernel_times: bool = False
     hurries: bool = False
     http2: bool = False
+
+    def verifies(self, host: str) -> bool:
+        return self.trust.verifies(host, None if self.proxy is None else self.proxy[0])
 
 
 def unfinished_ns(began_ns: int, error: BaseException) -> int:
@@ -61,7 +66,8 @@ def connect(
 ) -> tuple[_socket.socket, TlsFilter | None]:
     """One attempt, which adds to the metrics `connect` and `tls`. Blocks this greenlet only. Raises ConnectFailed."""
     tunnel = partial(_ask_proxy, endpoint.address) if terms.proxy is not None and endpoint.tls else None
-    context = terms.context() if endpoint.tls else None
+    verifies = endpoint.tls and terms.verifies(endpoint.host)
+    context = terms.contexts(verifies) if endpoint.tls else None
     step, began_ns = "connect", monotonic_ns()
 
     def on_connected() -> None:
@@ -69,6 +75,7 @@ def connect(
         if endpoint.tls:
             add_time(step, monotonic_ns() - began_ns)
             step, began_ns = "tls", monotonic_ns()
+            terms.contexts(verifies)  # a connection to another host may have adjusted a factory's context meanwhile
 
     try:
         sock, tls = dial(
@@ -84,6 +91,8 @@ def connect(
         add_time(step, unfinished_ns(began_ns, caught))
         if isinstance(caught, ConnectFailed) and isinstance(caught.__context__, ConnectionRefusedError):
             raise Refused(caught.text) from None
+        if isinstance(caught, CertificateRefused) and verifies:
+            raise CertificateRefused(f"{caught.text.removesuffix('.')}; {terms.trust.advice}") from None
         raise
     add_time(step, monotonic_ns() - began_ns)
     return raw_socket(sock), tls

@@ -3,11 +3,13 @@
 import ssl
 import sys
 from functools import partial
+from socket import MSG_PEEK
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.core.units import NS_PER_S
 from swarmproof.load.connections.base import AFTER_MALFORMED
 from swarmproof.load.connections.call import Call
 from swarmproof.load.connections.connection import RECV_BYTES, Connection
@@ -15,7 +17,11 @@ from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss, tls_loss
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.strays import OnStray
 from swarmproof.load.connections.transport import Endpoint, TlsFilter
-from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unfinished_body, was_closed_while_idle
+from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
+    IDLE_FROM_NS,
+    note_unfinished_body,
+    was_closed_while_idle,
+)
 from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
 from swarmproof.protocols.errors import RemoteProtocolError
@@ -24,12 +30,17 @@ from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream
 from swarmproof.users.http.transport.connecting import Terms, connect
+from swarmproof.users.http.transport.idle_limit import idle_limit_of, margin_ns
 
 if TYPE_CHECKING:
     import _socket
 
 # Reads of one large body before the other connections have their turn: a megabyte, or about a millisecond.
 _MAX_READS: Final = 16
+# What can precede the end of an idle connection: TLS tickets, a 408 in two parts, and TLS's own end.
+_MAX_IDLE_READS: Final = 5
+# A few rounds of the event loop at full throttle. Looking at the socket before each POST would cost a tenth of its CPU.
+_BUSY_NS: Final = 5_000_000
 
 
 class NotTaken(ConnectionLost):
@@ -42,7 +53,19 @@ class NotTaken(ConnectionLost):
 class HttpConnection(Connection):
     """One connection to one server; its owner knows whether it may be used for another request."""
 
-    __slots__ = ("_departures", "_heard_ns", "_is_leaving", "call", "peer", "terms", "was_closed_idle")
+    __slots__ = (
+        "_announced_ns",
+        "_connect_ns",
+        "_departures",
+        "_heard_ns",
+        "_idle",
+        "_is_kept",
+        "_is_leaving",
+        "call",
+        "peer",
+        "terms",
+        "was_closed_idle",
+    )
 
     session: HttpReader
 
@@ -56,6 +79,10 @@ class HttpConnection(Connection):
         )
         self.terms = terms
         self._heard_ns = 0
+        self._idle = idle_limit_of(endpoint.host, endpoint.port)
+        self._is_kept = False  # whether the server has left it open after a response
+        self._announced_ns: int | None = None  # the server's `Keep-Alive`, once it has been looked up
+        self._connect_ns = 0  # at least one round trip
         self._is_leaving = False
         self.call = Call()
         self.peer: tuple[str, int] | None = None
@@ -74,7 +101,9 @@ class HttpConnection(Connection):
     # -- opening -------------------------------------------------------------------------------------------------
 
     def _dial(self, timeout_s: float) -> None:
+        began_ns = monotonic_ns()
         sock, tls = connect(self.endpoint, self.terms, timeout_s)
+        self._connect_ns = monotonic_ns() - began_ns
         self._start(sock, tls, self.new_reader())
 
     def _start(self, raw: _socket.socket, tls: TlsFilter | None, session: Session) -> None:
@@ -82,6 +111,49 @@ class HttpConnection(Connection):
         self.session.pending = self._pending
         self.peer = peer_of(raw)
         self._is_leaving = False
+        self._is_kept, self._announced_ns = False, None
+
+    # -- between requests ------------------------------------------------------------------------------------------
+
+    def close_if_stale(self, is_repeatable: bool) -> None:
+        """Before a request: close if the server has, or if it is about to and the request could not be sent again."""
+        idle_ns = monotonic_ns() - self._heard_ns
+        if idle_ns < _BUSY_NS and self._is_kept:
+            return
+        if not self.is_open or self._pending or (is_repeatable and idle_ns < IDLE_FROM_NS):
+            return
+        if not self.session.is_between:  # a stream, with `--depth`
+            return
+        if self._read_to_end() or is_repeatable or not self._answered_call_ns:
+            return
+        self._is_kept = True  # or it is closed below, or by this request
+        if (announced_ns := self._announced_ns) is None:
+            announced_ns = self._announced_ns = self.session.keep_alive_s() * NS_PER_S
+        if announced_ns and idle_ns >= announced_ns - margin_ns(announced_ns, self._connect_ns):
+            self.drop()
+        elif (seen_ns := self._idle.limit_ns) is not None:
+            early_ns = margin_ns(seen_ns, self._connect_ns)
+            if idle_ns >= seen_ns - early_ns:
+                self._readable.stop()
+                self._idle.test(self.event_loop, self.sock, max(seen_ns - idle_ns, 0) + early_ns)
+                self.drop()
+
+    def _read_to_end(self) -> bool:
+        """Read what the event loop has not come to yet. Returns whether the connection has ended."""
+        for _ in range(_MAX_IDLE_READS):
+            if self.tls_filter is not None and self.tls_filter.has_ended:
+                self._on_eof()
+                return True
+            try:
+                self.sock.recv(1, MSG_PEEK)
+            except BlockingIOError:
+                return False
+            except OSError:
+                pass  # a reset, after which the socket reads as closed
+            self._on_readable()
+            if not self.is_open:
+                return True
+        return False
 
     # -- requests and responses ------------------------------------------------------------------------------------
 
@@ -140,7 +212,7 @@ class HttpConnection(Connection):
             data = recv(RECV_BYTES)
             if self.tls_filter is not None and data:
                 data = self.tls_filter.receive(data) if reader.large_body is None else self._decrypt_body(data)
-                if not data:
+                if not data and (self._pending or not self.tls_filter.has_ended):
                     return
         except BlockingIOError:
             return
@@ -161,7 +233,7 @@ class HttpConnection(Connection):
             return
         # The only request in flight has its whole response: there is nothing to match.
         self._pending.clear()
-        call.return_ns = monotonic_ns() if self._timed is None else max(self._now(), call.call_ns)
+        self._heard_ns = call.return_ns = monotonic_ns() if self._timed is None else max(self._now(), call.call_ns)
         self._answered_call_ns = call.call_ns
         call.reply = answer
         call.greenlet = None
@@ -204,7 +276,7 @@ class HttpConnection(Connection):
             return
         was_between = reader.is_between
         answers = reader.receive_data(data)
-        self._heard_ns = monotonic_ns()
+        before_ns, self._heard_ns = self._heard_ns, monotonic_ns()
         calls = self._match(answers) if answers else None
         if (was_between or answers) and self._pending and reader.stream is None:
             oldest = next(iter(self._pending.values()))
@@ -214,7 +286,9 @@ class HttpConnection(Connection):
             self._break_malformed(reader.error)
         elif reader.failure is not None:
             self._break(reader.failure)
-        elif calls and any(answer.closes and answer.stream is None for answer in answers):
+        elif answers and any(answer.closes and answer.stream is None for answer in answers):
+            if not calls and self._answered_call_ns:  # such as a 408
+                self._idle.note_close(self._heard_ns - before_ns)
             self._break(NotTaken())
         if calls:
             self._wake(calls)
@@ -284,8 +358,19 @@ class HttpConnection(Connection):
             self.was_closed_idle = self._is_leaving or was_closed_while_idle(
                 self.sock, idle_ns, is_reset=isinstance(sys.exception(), OSError)
             )
+        if self.is_open and type(failure) is ConnectionLost:
+            self._note_idle_close()
         stream = self.session.stream if self.is_open else None
         super()._break(failure, oldest)
         if stream is not None:
             self.session.stream = None
             stream.end(oldest or failure)
+
+    def _note_idle_close(self) -> None:
+        """Learn from a connection that is ending, if the server has closed it between two requests."""
+        if not (self._answered_call_ns and self.session.is_between) or self._is_leaving or self.session.is_abandoned:
+            return
+        if not self._pending:
+            self._idle.note_close(monotonic_ns() - self._heard_ns)
+        elif self.was_closed_idle and (idle_ns := next(iter(self._pending.values())).call_ns - self._heard_ns) > 0:
+            self._idle.note_close(idle_ns)

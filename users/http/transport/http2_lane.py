@@ -123,6 +123,9 @@ class Lane:
         except _OnlyHttp1:
             raise NotTaken from None
 
+    def close_if_stale(self, is_repeatable: bool) -> None:
+        """Nothing to do: a server's GOAWAY says which requests it has not processed, and those move."""
+
     def next_id(self) -> Any:
         return self._connection.next_id()
 

@@ -3,6 +3,7 @@
 A server may close a connection that idles at the very moment when it is used again. Such a request is sent once more on
 a new one, if doing it twice does no harm (GET, HEAD, OPTIONS, TRACE, PUT, DELETE). That is what browsers do, and
 Locust's own client. If the server had received the request, or `max_retries` repeats it, the run observes that.
+Other requests avoid that moment (`idle_limit`).
 """
 
 from time import monotonic_ns
@@ -185,6 +186,7 @@ class RoundTrips:
             was_used = False
             gives_back = True
             try:
+                connection.close_if_stale(template.method in REPEATABLE)
                 if not connection.is_open:
                     connection.open(0.0, connection.terms.connection_timeout_s)
                 was_used = connection.was_used

@@ -1,15 +1,19 @@
-"""The TLS context of an HTTP user, from its `ssl_context_factory` in any form that Locust accepts."""
+"""The TLS contexts of an HTTP user: ours, or that of its `ssl_context_factory` in any form that Locust accepts."""
 
 import inspect
+import os
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from typing import Any
 
-from requests.utils import DEFAULT_CA_BUNDLE_PATH
+from swarmproof.load.connections.transport import client_context
+from swarmproof.load.connections.trust import Trust
 
 Factory = Callable[..., ssl.SSLContext]
+#: Returns the context for a connection that is verified, or for one that is not.
+Contexts = Callable[[bool], ssl.SSLContext]
 
 
 def factory_of(user: Any) -> Factory:
@@ -23,23 +27,57 @@ def factory_of(user: Any) -> Factory:
     return factory
 
 
-def context_from(factory: Factory, ca_file: str, *, insecure: bool | None) -> Callable[[], ssl.SSLContext]:
-    """A function that makes the context on its first call, which takes milliseconds, and then reuses it.
+def contexts_of(trust: Trust, factory: Factory | None = None) -> Contexts:
+    """A context is made when it is first needed, which takes milliseconds, and then reused."""
+    if factory is None:
+        return lambda verifies: _verifying(trust) if verifies else _trusting()
+    return _FromFactory(factory, trust)
 
-    As in Locust, `insecure` decides whether the server's name is checked; None leaves that to the factory.
+
+@cache
+def _verifying(trust: Trust) -> ssl.SSLContext:
+    context = client_context(trust.ca_file)
+    if _lacks_authorities(context) and not ssl.get_default_verify_paths().capath:  # as python.org's build for macOS
+        return client_context(trust.authorities)
+    return context
+
+
+@cache
+def _trusting() -> ssl.SSLContext:
+    """A context that takes any certificate. Without CAs: OpenSSL would search them in each handshake all the same."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if key_log := os.environ.get("SSLKEYLOGFILE"):  # as the default context does
+        context.keylog_filename = key_log
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+class _FromFactory:
+    """Adjusts the factory's one context for each connection, which copies the settings when its handshake begins.
+
+    As in Locust, a connection that is not verified still checks the issuer if the factory asks for that.
     """
 
-    @cache
-    def context() -> ssl.SSLContext:
-        trusted = ca_file or ssl.get_default_verify_paths().cafile or DEFAULT_CA_BUNDLE_PATH
-        made = factory(cafile=trusted) if _takes_cafile(factory) else factory()
-        if ca_file or insecure is not None:
-            made.check_hostname = bool(ca_file) or not insecure  # True also makes the certificate required
-        if ca_file or _lacks_authorities(made):
-            made.load_verify_locations(trusted)
-        return made
+    def __init__(self, factory: Factory, trust: Trust) -> None:
+        self._factory = factory
+        self._trust = trust
+        self._context: ssl.SSLContext | None = None
+        self._own_mode = ssl.CERT_REQUIRED
+        self._has_authorities = False
 
-    return context
+    def __call__(self, verifies: bool) -> ssl.SSLContext:
+        context, factory, trust = self._context, self._factory, self._trust
+        if context is None:
+            context = self._context = factory(cafile=trust.authorities) if _takes_cafile(factory) else factory()
+            self._own_mode = context.verify_mode
+        context.check_hostname = verifies
+        context.verify_mode = ssl.CERT_REQUIRED if verifies else self._own_mode
+        if not self._has_authorities and context.verify_mode != ssl.CERT_NONE:
+            if trust.ca_file or _lacks_authorities(context):
+                context.load_verify_locations(trust.authorities)
+            self._has_authorities = True
+        return context
 
 
 def _takes_cafile(factory: Factory) -> bool:
@@ -52,5 +90,5 @@ def _takes_cafile(factory: Factory) -> bool:
 
 def _lacks_authorities(context: ssl.SSLContext) -> bool:
     with suppress(NotImplementedError):  # a context that asks the operating system, such as truststore's
-        return context.verify_mode != ssl.CERT_NONE and not context.cert_store_stats()["x509"]
+        return not context.cert_store_stats()["x509"]
     return False

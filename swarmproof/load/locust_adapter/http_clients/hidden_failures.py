@@ -14,7 +14,7 @@ from swarmproof.records.tracking.exception_state import exception_state
 from swarmproof.records.tracking.user_life import count_late_failure, life_of, sender_of
 
 #: No server gives up on an idle connection sooner than this.
-_IDLE_FROM_NS: Final = 100_000_000
+IDLE_FROM_NS: Final = 100_000_000
 #: A body that has been arriving for less is an ordinary response on its way.
 _ENDLESS_FROM_NS: Final = 1_000_000_000
 #: Linux's request for the number of bytes sent that the peer has not acknowledged.
@@ -37,7 +37,7 @@ def was_closed_while_idle(sock: Any, idle_ns: int, *, is_reset: bool) -> bool:
             return bool(struct.unpack("i", fcntl.ioctl(sock.fileno(), _SIOCOUTQ, bytes(4)))[0])
         except OSError, ValueError:
             pass
-    return idle_ns >= _IDLE_FROM_NS
+    return idle_ns >= IDLE_FROM_NS
 
 
 @bookkeeping

@@ -221,4 +221,4 @@ def _rewrite_ingress(body: Object, definition: Definition, namespace: str) -> It
     for entry in spec.get("tls") or ():
         renamed = [host_in(namespace, host) for host in entry.get("hosts") or ()]
         entry["hosts"] = renamed or [rule["host"] for rule in rules]
-        yield "its certificate does not cover those hosts; in an HttpUser, pass verify=False"
+        yield "its certificate does not cover those hosts; set insecure = True, or in an HttpUser pass verify=False"

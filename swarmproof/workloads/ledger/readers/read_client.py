@@ -3,7 +3,7 @@
 import contextlib
 import functools
 import signal
-import sys
+import ssl
 import sysconfig
 import time
 import traceback
@@ -22,11 +22,12 @@ from urllib3.exceptions import InsecureRequestWarning
 
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
-from swarmproof.load import options as load_options
+from swarmproof.load.connections.trust import Trust
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
 from swarmproof.load.observing.observers import is_observing, observing
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_read, noting_login
 from swarmproof.workloads.ledger.readers.read_trace import Trace
+from swarmproof.workloads.ledger.readers.trusting import TrustingSession, host_of, trust_of, users_verify
 
 #: For one request, and for a reader that neither gets a response nor yields a value.
 STALL_S: Final = 30.0
@@ -79,10 +80,8 @@ def use_prior_knowledge(session: requests.Session, url: str) -> None:
 
 def _ca_files(environment: Environment) -> dict[str, str]:
     """Return the file of `--tls-ca` by the hosts that HTTP users verify with it."""
-    module = sys.modules.get("swarmproof.users.http.user")  # importing it would add command-line options
-    users = [user for user in environment.user_classes if module and issubclass(user, module.FastHttpUser)]
-    ca_file = load_options.value(environment.parsed_options, "tls_ca") if users else ""
-    return {urlsplit(str(environment.host or user.host)).netloc: ca_file for user in users if ca_file}
+    trusts = ((user, trust_of(user, environment)) for user in environment.user_classes)
+    return {host_of(user, environment): trust.ca_file for user, trust in trusts if trust and trust.ca_file}
 
 
 def has_call_client(user_class: Any) -> bool:
@@ -109,7 +108,7 @@ def login_advice(*, has_login: bool) -> str:
     return "check what the login= function sends and sets on its client" if has_login else "log in with login="
 
 
-class ReadClient(requests.Session):
+class ReadClient(TrustingSession):
     """A session with a base URL, outside Locust's statistics, in which an error cannot pass for absence.
 
     It also has the methods of the client of the test's TCP or WebSocket users, or of the class `user`.
@@ -125,8 +124,8 @@ class ReadClient(requests.Session):
         hosts = hosts or {str(user.host).rstrip("/") for user in users if str(user.host).startswith("http")}
         self.base_url = hosts.pop() if len(hosts) == 1 else ""
         self.trust_env = False  # as in Locust's clients
-        if host is None and any(getattr(user, "insecure", False) for user in users):
-            self.verify = False
+        self.verify = users_verify(environment, self.base_url, is_named=host is not None)
+        if self.verify is not True:
             warnings.simplefilter("once", InsecureRequestWarning)  # urllib3 repeats it for each request
         self._ca_files = _ca_files(environment)
         for user_class in users:
@@ -246,6 +245,9 @@ class ReadClient(requests.Session):
                 # `try` prints an error once if the request and the reader have the same.
                 if Rehearsal.journal or self.names_causes:
                     problem += f": {_first_cause(cause)}"
+                is_refused = isinstance(_first_cause(cause), ssl.SSLCertVerificationError)
+                if is_refused and isinstance(self.verify, Trust):
+                    problem += f"; {self.verify.advice}"
                 error = ReadError(problem)
                 if is_observing():
                     self.note_request(method, url, time.monotonic_ns() - began_ns, failure=problem)

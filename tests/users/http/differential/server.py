@@ -93,6 +93,7 @@ class RecordingServer(StreamServer):
         lines += [f"Content-Type: {kind}"] if kind else []
         lines += [f"X-Request-Id: {value}" for value in request.headers.get("x-request-id", [])]
         lines += [f"Set-Cookie: {value}" for value in COOKIES.get(wanted.get("cookie", ""), [])]
+        lines += [f"Keep-Alive: timeout={wanted['keep']}"] if "keep" in wanted else []
         if "to" in wanted:
             lines.append("Location: " + self.locations[wanted["to"]].format(url=self.url))
         has_body = request.method != "HEAD" and status not in (204, 304)

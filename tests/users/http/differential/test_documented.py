@@ -48,10 +48,12 @@ ROWS = {
     "connecting fails": Difference(
         "see(min(timeit(lambda: c.get(closed), number=1) for _ in range(8)) > 0.045)", [False], [True]
     ),
-    "the server closes an idle connection just before a POST": Difference(
-        "c.get(other.url); other.newest_socket.shutdown(2); see(c.post(other.url, 'x').status_code, len(other.seen))",
-        [200, 2],
-        [0, 1],
+    "the default of `insecure`": Difference("see(c.user.insecure)", [True], [None]),
+    "a POST when the server is about to close an idle connection": Difference(
+        "c.get(other.url + '/keep-1'); first = other.newest_socket; gevent.sleep(1); c.post(other.url, 'x')\n"
+        "see(other.newest_socket is first)",
+        [True],
+        [False],
     ),
     "an unknown argument": Difference("c.get('/', page=3); see(seen[0].target)", ["/?page=3"], ["TypeError"]),
     "a file or an iterator as `data=`": Difference(
@@ -164,6 +166,10 @@ ROWS = {
 }
 #: Corners in which the classes agree.
 ALIKE = {
+    "the server has closed an idle connection just before a POST": (
+        "c.get(other.url); other.newest_socket.shutdown(2); see(c.post(other.url, 'x').status_code, len(other.seen))",
+        [200, 2],
+    ),
     "empty `params=` after a query": ("c.get('/?a', params={}); see(seen[0].target)", ["/?a"]),
     "a list or `None` in a form": ("c.post('/', data={'a': [1, 2], 'b': None}); see(seen[0].body)", [b"a=1&a=2"]),
     "a header that is `None` or bytes": (

@@ -23,7 +23,9 @@ FRAMING = ("connection", "transfer-encoding", "x-request-id")
 def comparable_request(seen: Seen) -> Seen:
     # Row "added headers".
     added = {"user-agent": "python/", "x-request-id": "73776d70726f"}
-    headers = {name: values for name, values in seen.headers.items() if not values[0].startswith(added.get(name, ()))}
+    headers = {
+        name: values for name, values in seen.headers.items() if not (name in added and added[name] in values[0])
+    }
     return seen._replace(headers=headers)
 
 
