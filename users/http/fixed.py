@@ -8,12 +8,15 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+import gevent
+
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.client import Client
 from swarmproof.load.connections.session import Session
 from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed, RequestFailure
 from swarmproof.load.recording.requests import Recording
+from swarmproof.load.timing.pace import REFUSED_PAUSE_S
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.cookies import Cookies
@@ -137,7 +140,7 @@ class FixedClient(Client):
 
     def _open(self) -> None:
         # As for scripted users connecting is a part of the request, and has no row of its own.
-        self.connection.open(self.connect_deadline_s, self.terms.connection_timeout_s)
+        self.connection.open(self.connect_deadline_s, self.terms.connection_timeout_s, _give_up_if_untrusted)
 
     def _encode(self, request_id: int, request: Any) -> tuple[Any, bytes, Any]:
         shot: Shot = request
@@ -165,6 +168,13 @@ class FixedClient(Client):
             response.origin, response.sent_body = (self, shot, request_id), shot.body
             failure.received = response
         return failure
+
+
+def _give_up_if_untrusted(_began_ns: int, _ended_ns: int, failure: ConnectFailed | None) -> None:
+    """Further attempts would only hide the error until the deadline."""
+    if isinstance(failure, CertificateRefused):
+        gevent.sleep(REFUSED_PAUSE_S)  # as a scripted user does
+        raise failure
 
 
 class _FixedResponse(Response):
