@@ -2,7 +2,7 @@
 
 The classes start one after another. As in a run, one may depend on another: so the next starts early if a step waits,
 and no user stops before all have run their tasks. Tasks that sent nothing then run again, as the others may have given
-them work. With `--repeat`, all of that happens again with new users.
+them work. With `--repeat`, all of that happens again with new users, after the earlier ones have been disconnected.
 Of a `Load`, only `fresh_session` and the order of `start="after ..."` apply.
 
 A user that stops itself is replaced for the remaining tasks, and a task set that is interrupted is entered again. The
@@ -10,6 +10,7 @@ rest of a sequence is then "not reached". A `MarkovTaskSet` follows its transiti
 """
 
 import contextlib
+import gc
 import inspect
 import math
 import re
@@ -64,6 +65,7 @@ class ClassRehearsal:
         self._class, self._name, self._journal, self._limits = user_class, user_class.__name__, journal, limits
         self._fresh_session = fresh_session
         self._leftovers: Leftovers | None = None
+        self._connected: list[tuple[Leftovers, Any]] = []
         self._walk = TaskWalk(user_class, selected, self, fresh_session=fresh_session)
         self.has_run_tasks, self._may_go_on = Event(), Event()
         self._may_stop = False
@@ -110,6 +112,12 @@ class ClassRehearsal:
         self._may_go_on.set()
         self.greenlet.join()
 
+    def disconnect(self) -> None:
+        """Keep the connections of finished users from adding up to the server's limit."""
+        while self._connected:
+            leftovers, user = self._connected.pop()
+            leftovers.disconnect(user, is_needed=has_pending_check)
+
     def wait_while_active(self) -> None:
         """Return when it has run its tasks, or one of its steps is waiting."""
         while not self.has_run_tasks.wait(_HEAD_START_S) and time.monotonic() - self._began < _HEAD_START_S:
@@ -118,13 +126,16 @@ class ClassRehearsal:
     def _run(self, runner: Runner) -> None:
         """A user that stops itself is replaced for the remaining tasks."""
         try:
-            self._leftovers = Leftovers() if self._fresh_session else None
+            leftovers = Leftovers()
+            self._leftovers = leftovers if self._fresh_session else None
             while self._spawn(runner):
                 before = self._walk.progress
                 self._user.greenlet.join()
                 if self._leftovers is not None:
                     self._leftovers.remove(self._user)
                     self._journal.age_secrets()
+                else:
+                    self._connected.append((leftovers, self._user))
                 is_over = self.has_run_tasks.is_set() or self._was_killed
                 if is_over or self._walk.progress == before or not self._remaining():
                     break
@@ -312,8 +323,10 @@ def rehearse_users(environment: Environment, job: TryJob, journal: Journal, limi
     fresh = profile.fresh_classes
     later = {group.name: place for place, group in enumerate(in_start_order(profile.groups), 1) if group.after}
     due.sort(key=lambda each: later.get(each.__name__, 0))
+    classes: list[ClassRehearsal] = []
     for number in range(job.repeat):
         if number:
+            _release(classes)
             journal.begin_next_users()
         classes = [
             ClassRehearsal(each, job.task, journal, limits, fresh_session=each.__name__ in fresh) for each in due
@@ -323,6 +336,13 @@ def rehearse_users(environment: Environment, job: TryJob, journal: Journal, limi
             _check_selection(classes, job.task, journal)
         if not (due := [each for each, rehearsal in zip(due, classes, strict=True) if rehearsal.may_repeat]):
             break
+
+
+def _release(classes: list[ClassRehearsal]) -> None:
+    """An unknown client may be shared, so it cannot be closed. Python does that when it frees the user."""
+    while classes:
+        classes.pop().disconnect()
+    gc.collect()
 
 
 def _run_classes(classes: list[ClassRehearsal], runner: Runner, limits: TimeLimits) -> None:

@@ -47,16 +47,26 @@ class Leftovers:
             if greenlet is not getcurrent() and is_awaited(greenlet):
                 greenlet.join()
 
-    def remove(self, visitor: Any) -> None:
-        """Other greenlets of the visit keep running, because they may serve a client that all users share."""
+    def disconnect(self, user: Any, is_needed: Callable[[Any], bool] = lambda _: False) -> bool:
+        """Stop a user's greenlets and close Locust's clients. Returns whether it had any such greenlet.
+
+        Other greenlets that it has spawned keep running, because they may serve a client that all users share.
+        """
+        has_killed = False
         for greenlet in self._running():
-            if greenlet is not visitor.greenlet and any(_is_part(one, visitor) for one in _captured_by(greenlet)):
-                _announce_kills(type(visitor).__name__)
+            is_own = greenlet is not user.greenlet and any(_is_part(one, user) for one in _captured_by(greenlet))
+            if is_own and not is_needed(greenlet):
+                has_killed = True
                 greenlet.kill(block=False)
                 gevent.sleep(0)
+        _close_sessions(user)
+        return has_killed
+
+    def remove(self, visitor: Any) -> None:
+        if self.disconnect(visitor):
+            _announce_kills(type(visitor).__name__)
         while self.closers:
             self.closers.pop()()
-        _close_sessions(visitor)
         if not self._running():
             _drop_clients(visitor)
             _break_cycles(visitor)
