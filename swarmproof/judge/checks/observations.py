@@ -13,6 +13,7 @@ from swarmproof.judge.case import Case
 from swarmproof.judge.checks.availability import services
 from swarmproof.judge.checks.availability.open_breakers import open_at_the_end
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
+from swarmproof.judge.checks.performance.default_limit.advice import routes_of, tolerating_options
 from swarmproof.judge.checks.performance.thresholds import limited_failures
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.holding import only_holds
@@ -21,7 +22,7 @@ from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.observations.tolerance_subjects import OF_REQUESTS, OF_SERVICES, unknown_subjects
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import VALID, Examined, grouped, plural
-from swarmproof.records.measurements.latency import LatencyStore
+from swarmproof.records.measurements.latency import FAILED, LatencyStore
 from swarmproof.records.measurements.roles import LISTEN, Role
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.phases import DECIDED
@@ -92,7 +93,8 @@ def failed_requests(case: Case) -> Iterator[Observation]:
     elif failures.failed > failures.requests * _MOST and not _ended_at_recovery(case, latency):
         text = f"{grouped(failures.failed)} of {grouped(failures.requests)} requests failed"
         text += " (all during faults, but over half of the load)"
-        yield Observation(FAILED_REQUESTS, "", text, next_step="run longer, or add --tolerate failures")
+        options = tolerating_options(latency, routes_of(sorted(failures_of(latency.measured()).keys() - limited)))
+        yield Observation(FAILED_REQUESTS, "", text, next_step=f"run longer, or add {options}")
 
 
 def _tolerated_names(latency: LatencyStore, accounting: Accounting) -> set[str]:
@@ -175,13 +177,11 @@ def _of_breakers(
 def _step_for(latency: LatencyStore, names: Sequence[str]) -> str:
     if is_overloaded(latency, names):
         return f"{LOWER_LOAD}; if the overload is intended, add --tolerate overload"
-    tolerance = system.quote(f"failures{{{names[0]}}}") if len(names) == 1 else "failures"
-    step = f"if {name_some(names, 2)} may fail, add --tolerate {tolerance}"
-    ok, failed, unknown, _ = latency.measured().outcomes()
-    if not failed:  # no threshold covers the warm-up
+    routes = routes_of(names)
+    step = f"if {name_some(routes, 2)} may fail, add {tolerating_options(latency, routes)}"
+    if not latency.measured().outcomes()[FAILED]:  # no threshold covers the warm-up
         return step
-    limit = "< 1%" if 100 * failed >= ok + failed + unknown else "<= 0"
-    return f"to fail the run on such requests, add --threshold {system.quote(f'fail_ratio {limit}')}; {step}"
+    return f"to fail the run on such requests, add --threshold {system.quote('fail_ratio <= 0')}; {step}"
 
 
 def _outside_faults(latency: LatencyStore, names: Sequence[str], accounting: Accounting) -> int:

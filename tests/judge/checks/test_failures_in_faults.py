@@ -25,4 +25,4 @@ def test_only_a_majority_is_noted(failures, notes):
     deadlines = {kill: Deadline(5, "", kill.healed_ns)}
     case = SimpleNamespace(latency=store, info=RunInfo(), fault_periods=[kill], deadlines=deadlines, impacts=[])
     case.faults, case.reach = [], FaultReach(case.info, store)
-    assert ["tolerate failures" in one.next_step for one in failed_requests(case)] == [True] * notes
+    assert ["failures{GET /}" in one.next_step for one in failed_requests(case)] == [True] * notes

@@ -3,11 +3,14 @@
 import math
 import re
 import shlex
+import string
 from fractions import Fraction
 
 import pytest
 
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.load.failed_load import FailedLoad
+from swarmproof.judge.checks.observations import failed_requests
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.checks.performance.default_limit.evaluation import chance_of_at_least
 from swarmproof.judge.history import History
@@ -99,6 +102,21 @@ BROKEN = {
 }
 
 
+def advised(step):
+    """Return the limits and the tolerances at the end of a next step."""
+    words = shlex.split(re.sub(".* add ", "", step))
+    given = list(zip(words[::2], words[1::2], strict=True))
+    limits = ";".join(value for flag, value in given if flag == "--threshold")
+    return limits, [value for flag, value in given if flag == "--tolerate"]
+
+
+def with_flaky_routes(count):
+    shop = Shop()
+    for letter in string.ascii_lowercase[:count]:
+        shop.send(f"GET /{letter}", 60).fail(f"GET /{letter}", 4)
+    return shop
+
+
 @pytest.mark.parametrize("route", BROKEN)
 def test_a_broken_route_is_named(route):
     row = assessed(BROKEN[route]().store()).evidence["default"]
@@ -113,17 +131,31 @@ def test_a_broken_route_is_named(route):
         lambda: Shop(1).fail("GET /page", 311),
         lambda: Shop().fail("GET /page", 50).fail("GET /rare", 1),
         lambda: Shop().fail("GET /page", 11, during=(55, 60)),
+        lambda: Shop().fail("GET /page", 11).fail("GET /a", 1).fail("GET /b", 1),
+        lambda: with_flaky_routes(8),
     ],
 )
-def test_the_printed_option_accepts_the_failures(shop):
+def test_the_printed_option_accepts_these_failures_and_no_others(shop):
     store = shop().store()
     check = assessed(store, faults=[KILL])
     assert check.verdict == "missed"
-    words = shlex.split(re.sub(".* add ", "", check.headline.next_step))
-    given = list(zip(words[::2], words[1::2], strict=True))
-    limits = ";".join(value for flag, value in given if flag == "--threshold")
-    tolerate = [value for flag, value in given if flag == "--tolerate"]
+    limits, tolerate = advised(check.headline.next_step)
     assert assessed(store, limits, tolerate, [KILL]).verdict in ("valid", "not applicable")
+    assert default_of(shop().fail("GET /broken", 4), limits, tolerate, [KILL]) is False
+
+
+def test_the_options_for_many_routes_are_cut_short():
+    step = assessed(with_flaky_routes(26).store()).headline.next_step
+    assert (step.count("--threshold"), step.endswith(" 16 more")) == (10, True)
+
+
+@pytest.mark.parametrize("observe", [failed_requests, lambda case: FailedLoad(case, case.latency).observations()])
+def test_the_advice_of_other_checks_accepts_no_other_route(observe):
+    shop = Shop().fail("GET /missing", 90).fail("GET /gone", 90)
+    store = shop.store()
+    options = advised(next(observe(Case(History([]), latency=store))).next_step)
+    assert assessed(store, *options).verdict == "valid"
+    assert default_of(Shop().fail("GET /missing", 90).fail("GET /broken", 4), *options) is False
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """Finds the load that was attempted and never worked: all of it, a worker, a user class, a route or a request name."""
 
-import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -9,15 +8,14 @@ from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import LOWER_LOAD, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, TRY
-from swarmproof.core.portable.text import shell_command
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
 from swarmproof.judge.case import Case
 from swarmproof.judge.checks.load.account import ClassLoad, classes_of, workers_of
 from swarmproof.judge.checks.load.routes import REPEATED, failed_routes
+from swarmproof.judge.checks.performance.default_limit.advice import tolerating_options
 from swarmproof.judge.checks.performance.thresholds import (
     accepted_failures,
-    limited_failures,
     missed_failures,
     misses_time_limit,
 )
@@ -42,13 +40,11 @@ from swarmproof.records.measurements.request_names import ADVICE, OTHER_NAMES, i
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import INFORMATIONAL
 from swarmproof.records.run.load_kinds import NARROW_IDS, REFUSED_CERTIFICATE, UNRETURNED_IDS
-from swarmproof.records.run.observations import Observation, tolerate_options
+from swarmproof.records.run.observations import Observation
 
 #: Among many URLs of an endpoint that fails now and then, some never succeed. A name is reported only if that
 #: explains its failures with less than this probability.
 _CHANCE: Final = 0.001
-#: A suggested limit leaves room for the differences between runs.
-_MARGIN: Final = 1.5
 #: An error can be a whole page.
 _ERROR_CHARS: Final = 160
 _REMEDIES: Final = {
@@ -222,7 +218,7 @@ class FailedLoad:
         unexpected = [failure for failure in failures if failure.subject not in expected]
         names = [name for failure in unexpected for name in failure.names]
         subjects = list(dict.fromkeys(failure.subject for failure in unexpected))
-        step = self._next_step(names, subjects, self._limit_option()) if unexpected else ""
+        step = self._next_step(names, subjects) if unexpected else ""
         for failure in failures:
             who = f" for {failure.class_name}" if failure.class_name else ""
             is_unanswered = self._only_waited(failure.names) and not self._failing_redirect(failure.names)
@@ -296,8 +292,8 @@ class FailedLoad:
         waits, outcomes = self._unanswered, self._latency.outcomes
         return all(name in waits and sum(outcomes(name)[:CANCELLED]) <= waits[name][0] for name in names)
 
-    def _next_step(self, names: Sequence[str], subjects: Sequence[str], limit: str = "") -> str:
-        tolerances = tolerate_options("failures", subjects)
+    def _next_step(self, names: Sequence[str], subjects: Sequence[str]) -> str:
+        tolerances = tolerating_options(self._latency, subjects)
         if self._only_waited(names):
             if self._waited_like_others(names):
                 return f"most other requests were slow too: {LOWER_LOAD}"
@@ -309,15 +305,8 @@ class FailedLoad:
             return f"{ADVICE}; if these failures are expected, add {tolerances}"
         return self._if_overloaded(names) or (
             f"{SEE_EXAMPLES}, or run {TRY} to see {subjects[0]} with its reply; "
-            f"if these failures are expected, add {' or '.join(filter(None, [limit, tolerances]))}"
+            f"if these failures are expected, add {tolerances}"
         )
-
-    def _limit_option(self) -> str:
-        """Return a limit that accepts this run's failures. Unlike a tolerance, it still catches more of them."""
-        outcomes = self._latency.measured().outcomes()
-        percent = math.ceil(100 * _MARGIN * (outcomes[FAILED] + outcomes[UNKNOWN]) / max(sum(outcomes[:CANCELLED]), 1))
-        is_useful = 0 < percent < 100 and None not in limited_failures(self._case)
-        return shell_command(["--threshold", f"fail_ratio < {percent}%"]) if is_useful else ""
 
     def _only_met_faults(self, name: str) -> bool:
         """Whether a name failed only during faults that then ended, as a rare task or a second login can."""

@@ -161,7 +161,8 @@ def observed(case):
     return [ruling for ruling in verdict_of(case).check("load").rulings if not ruling.explained_by]
 
 
-def advised(ruling, option="--tolerate"):
+def advised(ruling):
+    option = "--tolerate"
     words = shlex.split(ruling.next_step[ruling.next_step.index(option) :].partition(";")[0])
     return [value for name, value in pairwise(words) if name == option]
 
@@ -193,7 +194,7 @@ def test_a_route_may_have_succeeded_after_its_names_were_folded(has_other_ids, e
     assert kinds(send_route(load, "PUT /carts/#", "number", urls=5 * has_other_ids).case()) == expected
 
 
-def test_either_advice_accepts_all_names_that_never_succeeded():
+def test_the_advice_accepts_all_names_that_never_succeeded():
     def judged(**facts):
         load = Session(faults=()).at(CALL, range(25))
         for name in names:
@@ -205,8 +206,7 @@ def test_either_advice_accepts_all_names_that_never_succeeded():
     names = ["GET /admin", "GET /icon", "GET /missing"]
     rulings = judged()
     assert [ruling.subject for ruling in rulings] == names
-    limit = dict([advised(rulings[0], "--threshold")[0].split(" ", 1)])
-    assert judged(tolerate=advised(rulings[0])) == judged(thresholds=limit) == []
+    assert judged(tolerate=advised(rulings[0])) == judged(thresholds={"fail_ratio": "< 20%"}) == []
 
 
 def idle(count, cause="failed request", tasks=0, since_s=0, until_s=19):

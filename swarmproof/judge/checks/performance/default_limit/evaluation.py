@@ -13,18 +13,16 @@ from typing import Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.lookups import lookup
 from swarmproof.core.message import LOWER_LOAD, Message, see_failures
-from swarmproof.core.portable.text import shell_command
 from swarmproof.judge.case import Case
+from swarmproof.judge.checks.performance.default_limit.advice import accepting_options, names_of, routes_of
 from swarmproof.judge.checks.performance.default_limit.uncovered import Uncovered, uncovered_requests
 from swarmproof.judge.checks.performance.doubts import Caller, Cause, OfSamples, Outcome, decide
-from swarmproof.judge.checks.performance.measuring import Samples, measure
+from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, Result, Stretch, parse, sides_of, stored_limits
-from swarmproof.judge.limit_language.phases import all_seconds
 from swarmproof.judge.outages.reconnects import is_overloaded
 from swarmproof.judge.verdict import grouped, plural
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, LatencyStore
-from swarmproof.records.measurements.request_names import covers, is_folded
-from swarmproof.records.run.observations import split_tolerance, tolerate_options
+from swarmproof.records.run.observations import split_tolerance
 from swarmproof.records.service.routes import route_of
 from swarmproof.records.service.sender_pages import Source
 
@@ -33,9 +31,7 @@ _LIMIT: Final = parse(*sides_of(DEFAULT_LIMIT))
 _CHANCE: Final = 0.001
 #: Redirects, calls that raised or were refused, and undelivered load have findings and tolerances of their own.
 _DOUBTS: Final = Cause.WAITS | Cause.GENERATOR
-#: A suggested limit leaves room for the differences between runs.
-_MARGIN: Final = 1.5
-#: The result names so many routes, and has an option for each.
+#: The result names so many routes.
 _NAMED: Final = 3
 
 
@@ -99,8 +95,8 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
         return None
     troubled = {name for _, name in sources if _had_trouble(store, name)}
     judged = [overall, *(_judged_parts(case, store, sources, troubled) if troubled else ())]
-    if missed := [one for one in judged if one.outcome is Outcome.MISSED]:
-        return _missed(case, store, missed, sorted(troubled))
+    if any(one.outcome is Outcome.MISSED for one in judged):
+        return _missed(case, store, judged, sorted(troubled))
     if why := next((one.why for one in judged if one.why), None):
         return Result(overall.counts.share, None, why.with_prefix(f"the default limit {_LIMIT} is unknown: "))
     allowance = "" if _LIMIT.holds(overall.counts.share) else ", which one failure does not miss"
@@ -183,17 +179,14 @@ def _describe(judged: _Judged, store: LatencyStore) -> str:
     text += f" ({_LIMIT.in_unit(judged.counts.share)})" if failed else ""
     if judged.is_after_recovery:
         return f"{text} after the recovery deadline"
-    rows = _names_of(judged.subject, store) if judged.subject else [None]
+    rows: Sequence[str | None] = names_of(judged.subject, store) if judged.subject else [None]
     has_others = sum(store.outcomes(name)[FAILED] for name in rows) > failed
     return text + ", apart from what a fault, limit or tolerance accounts for" * has_others
 
 
-def _names_of(route: str, store: LatencyStore) -> list[str | None]:
-    return [name for name in store.operations() if route in (name, route_of(name))]
-
-
-def _missed(case: Case, store: LatencyStore, missed: Sequence[_Judged], troubled: Sequence[str]) -> Result:
-    """The first of `missed` decides the sentence. `troubled` has the names that may have failed."""
+def _missed(case: Case, store: LatencyStore, judged: Sequence[_Judged], troubled: Sequence[str]) -> Result:
+    """The first part that missed the limit decides the sentence. `troubled` has the names that may have failed."""
+    missed = [one for one in judged if one.outcome is Outcome.MISSED]
     subjects = {one.subject for one in missed}
     widest = [one for one in missed if one.subject and route_of(one.subject) not in subjects - {one.subject}]
     routes = sorted(widest, key=lambda one: -one.counts.failed)
@@ -202,30 +195,19 @@ def _missed(case: Case, store: LatencyStore, missed: Sequence[_Judged], troubled
     if first.subject:
         text += " for each route" + (f"; {name_some(named[1:], _NAMED)} missed it too" if named[1:] else "")
     failing = [name for name in troubled if store.outcomes(name)[FAILED]]
-    is_of_routes = 0 < len(named) <= _NAMED and (first.subject or _are_all_in(failing, named))
-    options = " ".join(_option_for(store, route) for route in (named if is_of_routes else [""]))
+    options = accepting_options(store, [*named, *_further_routes(store, judged, routes)])
     look = see_failures(first.counts.share, has_faults=bool(case.faults))
     step = f"{LOWER_LOAD if is_overloaded(store, failing) else look}; if these failures are expected, add {options}"
     return Result(first.counts.share, False, Message(text, step, details=text), requests=tuple(named))
 
 
-def _are_all_in(names: Iterable[str], routes: Collection[str]) -> bool:
-    return all(any(covers(route, name) for route in routes) for name in names)
-
-
-def _option_for(store: LatencyStore, route: str) -> str:
-    """Return the option that takes the default's place. A limit, unlike a tolerance, still catches more failures."""
-    left = f"fail_ratio{{{route}}}" if route else "fail_ratio"
-    has_row = not route or (route in store.rows.totals and not is_folded(route))
-    share = measure(store, parse(left, _LIMIT.right), [all_seconds(store)], store.span()) if has_row else None
-    if share and (percent := math.ceil(100 * _MARGIN * max(share, _LIMIT.value))) < 100:
-        return shell_command(["--threshold", f"{left} < {percent}%"])
-    return _tolerance_for(store, route) if route else "--tolerate failures"
-
-
-def _tolerance_for(store: LatencyStore, route: str) -> str:
-    """A tolerance's `#` stands for a whole part of a name, so it does not fit a route such as `/search#` or `/a-#`."""
-    names = list(filter(None, _names_of(route, store)))
-    if _are_all_in(names, [route]):
-        return tolerate_options("failures", [route])
-    return _option_for(store, "")
+def _further_routes(store: LatencyStore, judged: Sequence[_Judged], missed: Sequence[_Judged]) -> list[str]:
+    """Return the other routes with failures, unless the limit holds without the routes that `missed` it."""
+    named, rest = {one.subject for one in missed}, judged[0].counts
+    for one in missed:
+        rest = _Counts(rest.failed - one.counts.failed, rest.requests - one.counts.requests)
+    if not (rest.is_too_many(0) or any(one.is_after_recovery and one.outcome is Outcome.MISSED for one in judged)):
+        return []
+    failing = sorted((one for one in judged if one.counts.failed), key=lambda one: -one.counts.failed)
+    names = (one.subject for one in failing if one.subject in store.rows.totals)
+    return routes_of([name for name in names if named.isdisjoint((name, route_of(name)))])
