@@ -143,6 +143,12 @@ class Histogram:
         kept = values <= limit_us
         return self if kept.all() else Histogram.of(values[kept], self.counts[kept])
 
+    def lowest(self, count: int) -> Histogram:
+        """Return the `count` lowest values."""
+        values = np.minimum(highest_equivalent_us(self.indices), self.max_us)
+        counts = np.diff(np.minimum(np.cumsum(self.counts), count), prepend=0)
+        return self if count >= self.total else Histogram.of(values[counts > 0], counts[counts > 0])
+
     def highest(self, count: int) -> Histogram:
         """The `count` highest values."""
         higher = np.cumsum(self.counts[::-1])[::-1] - self.counts  # how many are above those of this bucket

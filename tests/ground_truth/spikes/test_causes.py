@@ -87,6 +87,13 @@ def test_a_median_that_ends_higher_is_stated_below_the_bound(rate, events, harm,
     assert [(median.usual_s, median.final_s) for median in recovery(run).raised_medians] == expected
 
 
+@pytest.mark.parametrize("timeout_s", [float("inf"), 2])
+@pytest.mark.parametrize(("harm", "is_slower"), [(Harm(Effect.HOLD, 20), False), (slow(20, delay_s=0.7), True)])
+def test_requests_without_a_reply_raise_no_median(timeout_s, harm, is_slower):
+    run = run_of("4", timeout_s=timeout_s, harms=(harm,), faults=(Fault(18, 19),), server=Server(0.2, 0.05))
+    assert bool(recovery(run).raised_medians) == is_slower
+
+
 @pytest.mark.parametrize(
     ("rate", "spikes", "peaks"),
     [

@@ -136,13 +136,21 @@ class ResponseTimes:
         return range(first, stop)
 
     def raised_median_s(self, first: int, stop: int) -> float | None:
-        """Return the median of the last of these seconds, if it is clearly above the usual one."""
+        """Return the median of the successes in the last of these seconds, if it is clearly above the usual one."""
         last = self.last_seconds(first, stop, IN_A_ROW).start
-        final = self.ended_in(max(min(last, stop - BASELINE_S), first), stop)
+        final = self._succeeded_in(max(min(last, stop - BASELINE_S), first), stop)
         above_s = max(RISING * self.usual_s, self.usual_s + NOTICEABLE_S)
         is_unusual = chance_of(_counted(self._usual_times, above_s), _counted(final, above_s)) < LUCK
-        final_s = min(median_s(final), median_s(self.ended_in(last, stop)))  # a queue may have drained just now
+        final_s = min(median_s(final), median_s(self._succeeded_in(last, stop)))  # a queue may have drained just now
         return final_s if is_unusual and final_s > above_s else None
+
+    def _succeeded_in(self, first: int, stop: int) -> Histogram:
+        """The longest times of a second are taken to be those of its timeouts and unanswered requests."""
+        latency = self._latency
+        seconds = ((name, *row) for name in self.names for row in latency.counts_by_second(name, first, stop))
+        return merge(
+            [latency.waited(name, at_s, at_s + 1).lowest(ends[OK]) for name, at_s, _, ends in interruptible(seconds)]
+        )
 
     def _when_warm(self) -> Histogram:
         """Return the times of the baseline, without its earlier half if slow first requests reach into that."""
