@@ -21,7 +21,7 @@ from swarmproof.records.measurements.histogram import Histogram, merge, supports
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.leadership import Leader
 from swarmproof.records.run.progress import ProgressLine
-from swarmproof.records.service.interruptions import InterruptionKind
+from swarmproof.records.service.interruptions import InterruptionEnd, InterruptionKind
 from swarmproof.records.steps import tracked
 from swarmproof.report.contents import Contents
 from swarmproof.report.topics.recovery import users_of
@@ -69,6 +69,7 @@ def served_series(contents: Contents) -> dict[str, list[float]]:
         return {}
     for at_s, most in _most_unserved(contents, seconds):
         unserved[at_s] = min(unserved[at_s], most)
+    unserved |= _unrecovered(contents, seconds) & running
     step = math.ceil(len(seconds) / MAX_POINTS)
     worst = [max(seconds[first : first + step], key=unserved.__getitem__) for first in range(0, len(seconds), step)]
     return {
@@ -101,6 +102,24 @@ def _most_unserved(contents: Contents, seconds: range) -> Iterator[tuple[int, in
             changes[max(first, int(until_s))] -= row.users
     totals = itertools.accumulate(changes[at_s] for at_s in seconds)
     yield from ((at_s, most) for at_s, most in zip(seconds, totals, strict=True) if at_s not in recoveries)
+
+
+def _unrecovered(contents: Contents, seconds: range) -> Counter[int]:
+    """Count, by second, the users that did not recover from a fault.
+
+    The load misses one that fails on a single route, and had no success there before. The judge knows that others had.
+    """
+    found = Counter[int]()
+    rows = [row for row in contents.latency.evidence.interruptions.rows() if row.is_primary and row.failures]
+    for fault in contents.faults:
+        if (users := users_of(contents, fault)) and users.unserved:
+            first, changes = max(fault.requested_ns // NS_PER_S, seconds.start), Counter[int]()
+            for row in (row for row in rows if row.last_s * NS_PER_S > (fault.healed_ns or fault.requested_ns)):
+                changes[max(int(row.first_s), first)] += row.users
+                changes[int(row.end_s) + (row.ending is InterruptionEnd.OPEN)] -= row.users
+            totals = itertools.accumulate(changes[at_s] for at_s in range(first, seconds.stop))
+            found |= Counter({at_s: min(total, users.unserved) for at_s, total in enumerate(totals, first)})
+    return found
 
 
 def charted_names(store: LatencyStore) -> list[str | None]:

@@ -48,6 +48,19 @@ def test_after_the_recovery_the_chart_has_only_the_unserved_users(script, unserv
     assert {users for at_s, users in zip(series["t"], series["unserved"], strict=True) if at_s > served_s} == {unserved}
 
 
+@pytest.mark.parametrize(("is_lasting", "unserved"), [(True, 6), (False, 0)])
+def test_the_chart_has_the_unserved_users_that_first_tried_a_route_after_the_fault(is_lasting, unserved):
+    def script(user):
+        while True:
+            if user.number > 1 or user.now_s > 14:
+                yield from user.request(ORDER, fails=user.crowd.is_down or (is_lasting and user.now_s > 10))
+            yield from user.request(PAGE, fails=user.crowd.is_down)
+            yield 0.5
+
+    contents = contents_of(Crowd(script, users=6))
+    assert (users_of(contents).unserved, set(served_series(contents)["unserved"][20:])) == (unserved, {unserved})
+
+
 def test_the_chart_keeps_an_interruption_that_begins_after_the_recovery():
     series = served_series(contents_of(Crowd(shopper("fails", since_s=25, until_s=32), users=6)))
     assert max(series["unserved"][20:]) == 2
