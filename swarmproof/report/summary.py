@@ -32,7 +32,7 @@ from swarmproof.judge.kinds import (
     UNSERVED_USERS,
     USER_LIMIT,
 )
-from swarmproof.judge.limit_language.limits import Limit, stored_limits
+from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, parse, sides_of, stored_limits
 from swarmproof.judge.limit_language.stages import staged_selector
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
@@ -307,7 +307,8 @@ class _Writer:
         if (default := limits.default) is None:
             return ""
         if default.holds:
-            text = f"{default.limit} was met"
+            is_above = not parse(*sides_of(DEFAULT_LIMIT)).holds(default.measured or 0)
+            text = f"{default.limit} was met" + ", since one failure never misses it" * is_above
             return text if limits.results else self._qualified(LIMITS, text)
         text = f"{default.limit} {'is undecided' if default.holds is None else 'was missed'}"
         is_its_own = problem and all(result.holds for result in limits.results)

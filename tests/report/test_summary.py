@@ -89,6 +89,13 @@ def test_failures_without_a_limit_are_not_plain_green(tmp_path, limits, shown):
     assert limits or "--threshold 'fail_ratio" in summary.next_steps[0]
 
 
+@pytest.mark.parametrize(("measured", "is_explained"), [(1 / 73, True), (1 / 101, False), (0, False)])
+def test_a_default_limit_that_is_met_above_its_figure_says_why(tmp_path, measured, is_explained):
+    contents, default = killed(tmp_path), {"limit": "fail_ratio < 1% (default)", "measured": measured, "holds": True}
+    contents.use_verdict(Verdict([Check("thresholds", "valid", "met", {"default": default})]))
+    assert any("one failure" in row.text for row in summary_of(contents).rows) == is_explained
+
+
 def test_a_slowdown_that_outlasts_the_fault_is_in_the_table(tmp_path):
     contents, recorder = killed(tmp_path), LatencyRecorder()
     for at_ns in range(115 * S, 119 * S, 10 * MS):
