@@ -3,6 +3,8 @@
 import logging
 import time
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -115,6 +117,16 @@ def judge_run(
     note_replaced_claims(run, verdict, claims)
     verdict.judged_in_s = time.monotonic() - started
     return verdict
+
+
+def judge_under_locust(run: RunDirectory, loader: LatencyLoader) -> tuple[Verdict, int]:
+    """As `judge_run`. Also return the exit code that the verdict has without the default limit."""
+    started, case = time.monotonic(), Case.of_run(run, loader=loader)
+    verdict = verdict_of(case)
+    (declared,) = as_checks(_run_checks([partial(thresholds.assess, with_default=False)], case))
+    checks = [declared if check.name == thresholds.NAME else check for check in verdict.checks]
+    verdict.judged_in_s = time.monotonic() - started
+    return verdict, replace(verdict, checks=checks).exit_code
 
 
 def note_replaced_claims(run: RunDirectory, verdict: Verdict, claims: AnyClaim | None) -> None:

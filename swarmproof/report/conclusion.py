@@ -14,19 +14,22 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.core.redaction import redact_data
 from swarmproof.judge import Verdict
 from swarmproof.judge.checks.performance import thresholds
-from swarmproof.judge.judging import judge_run, write_verdict
+from swarmproof.judge.judging import judge_run, judge_under_locust, write_verdict
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.records.histories.operations import HistoryError
-from swarmproof.records.run.run_info import RunInfo, Spread, update_run_info
+from swarmproof.records.run.load_info import LoadInfo, LocustExit
+from swarmproof.records.run.run_info import RunInfo, Spread, update_load_info, update_run_info
 from swarmproof.records.run_directory import (
     JUNIT_XML,
     OUTAGES_CSV,
     REPORT_HTML,
+    RUN_JSON,
     VERDICT_JSON,
     RunDirectory,
     RunDirectoryError,
     write_atomically,
 )
+from swarmproof.records.storage.damage import open_salvaged
 from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
 from swarmproof.records.storage.latency_loader import LatencyLoader
 from swarmproof.records.storage.salvage import SalvagedRun
@@ -51,6 +54,10 @@ class Conclusion:
     @property
     def exit_code(self) -> int:
         return EXIT_HARNESS if self.result.exit_code is None else self.result.exit_code
+
+    @property
+    def code_for_locust(self) -> int:
+        return EXIT_HARNESS if self.result.code_for_locust is None else self.result.code_for_locust
 
 
 def conclude(
@@ -94,7 +101,7 @@ def judge_and_publish(
     problems, verdict = list(dict.fromkeys(problems)), None
     loader = loader or LatencyLoader()
     try:
-        verdict = judge_run(run, loader)
+        verdict = _judge(run, loader, problems)
     except (HistoryError, RunDirectoryError) as error:
         problems.append(f"cannot check this run: {error}")
     unstored = _store(run, verdict, problems)
@@ -114,6 +121,17 @@ def judge_and_publish(
     printer.say("")
     print_report(run, printer.out, contents=contents)
     return Conclusion(contents.result, contents)
+
+
+def _judge(run: RunDirectory, loader: LatencyLoader, problems: list[str]) -> Verdict:
+    """Under plain `locust`, also store the verdict's part in the exit code of that process."""
+    _, info = open_salvaged(run)
+    if info.load.locust_exit is None or not info.has_default_limit:
+        return judge_run(run, loader)
+    verdict, code = judge_under_locust(run, loader)
+    with _noting_errors(problems, f"{RUN_JSON} into {run.path}"):
+        update_load_info(run, LoadInfo(locust_exit=info.load.locust_exit | LocustExit(verdict_code=code)))
+    return verdict
 
 
 def _store(run: RunDirectory, verdict: Verdict | None, problems: Sequence[str]) -> list[str]:

@@ -28,6 +28,8 @@ _HEADLINES: Final[dict[int | None, tuple[str, str]]] = {
     None: ("NOT JUDGED", "none"),
 }
 
+_WITHOUT_DEFAULT: Final = "that is the run's own result without the default limit"
+
 
 @dataclass(frozen=True, slots=True)
 class Result:
@@ -75,12 +77,22 @@ class Result:
         return any(ruling.effect == "noted" for ruling in self.rulings)
 
     @property
+    def code_for_locust(self) -> int | None:
+        """What the result contributes to the exit code of plain `locust`, in which the default limit has no part."""
+        if self.locust is None or self.locust.verdict_code is None or self.harness_problems:
+            return self.exit_code
+        return self.locust.verdict_code
+
+    @property
     def exit_note(self) -> str:
         """Why plain `locust` exits with another code than `exit_code`; "" if it does not."""
-        if self.locust is None or self.exit_code is None:
+        if self.locust is None or self.exit_code is None or self.code_for_locust is None:
             return ""
-        code = process_exit_code(self.exit_code, self.locust)
-        return "" if code == self.exit_code else f"Locust exits with {code}: {self.locust.reason}"
+        code = process_exit_code(self.code_for_locust, self.locust)
+        if code == self.exit_code:
+            return ""
+        is_its_own = code and code == self.locust.code
+        return f"Locust exits with {code}: {self.locust.reason if is_its_own else _WITHOUT_DEFAULT}"
 
     @property
     def headline(self) -> str:

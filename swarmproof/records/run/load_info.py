@@ -124,6 +124,8 @@ class LocustExit(JsonRecord):
     reason: str = ""
     #: Whether a nonzero `code` is kept when the verdict has a nonzero one too.
     has_priority: bool = False
+    #: The verdict's exit code without the default limit, which never changes Locust's. None if it has no such limit.
+    verdict_code: int | None = None
 
 
 def process_exit_code(exit_code: int, locust: LocustExit) -> int:

@@ -1,5 +1,6 @@
 """A run without a limit fails if a tenth of a route's requests do. The server's log has the true counts."""
 
+import re
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -22,11 +23,11 @@ COVERS = {
 }
 
 
-def flaky_run(folder, *options, **way):
+def flaky_run(folder, *options, script=SCRIPT, **way):
     with serving() as server:
         result = real_run(
             folder,
-            SCRIPT,
+            script,
             *("-H", server.url, *options),
             users=4,
             rate=None,
@@ -76,10 +77,33 @@ def test_every_output_and_a_later_check_agree(tmp_path):
         ("run", "--exit-code-on-error=0", 0),
         ("run", "--exit-code-on-error=1", 4),
         ("run", "--tolerate=failures{GET /flaky}", 0),
-        ("locust", "--threshold=p95 < 10s", 1),
     ],
 )
 def test_what_already_decides_about_failures_still_does(tmp_path, way, option, code):
     _, result = flaky_run(tmp_path, option, command=way)
     assert result.returncode == code
     assert ("default" in result.check("thresholds")["evidence"]) == option.startswith("--tolerate")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("options", "ending", "code", "verdict_code"),
+    [
+        (["--label=a=b"], "", 1, 4),
+        (["--threshold=p95 < 10s"], "", 1, 4),
+        (["--threshold=p95 < 1us"], "", 4, 4),
+        (["--threshold=p95 < 10s", "--exit-code-on-error=7"], "", 7, 4),
+        (["--threshold=p95 < 10s", "--exit-code-on-error=0"], "", 0, 0),
+        (["--threshold=p95 < 10s"], "environment.process_exit_code = 0", 0, 4),
+        (["--tolerate=failures{GET /flaky}"], "", 1, 0),
+    ],
+)
+def test_under_plain_locust_it_changes_the_verdict_but_not_the_exit_code(tmp_path, options, ending, code, verdict_code):
+    script = tmp_path / "locustfile.py"
+    listener = f"from locust import events\n@events.test_stop.add_listener\ndef _(environment): {ending or 'pass'}\n"
+    script.write_text(SCRIPT.read_text() + listener)
+    _, result = flaky_run(tmp_path, *options, script=script, command="locust")
+    checked = swarmproof("check", str(result.directory.path), directory=tmp_path)
+    assert (result.returncode, checked.returncode) == (code, verdict_code)
+    has_note = code != verdict_code and not options[0].startswith("--label")  # that test has no verdict of its own
+    assert re.findall(r"Locust exits with (\d+)", checked.stdout) == [str(code)] * has_note

@@ -74,8 +74,9 @@ class _Row(NamedTuple):
 
 
 @reading_once()
-def assess(case: Case) -> Assessment:
+def assess(case: Case, *, with_default: bool = True) -> Assessment:
     rows, skipped = _rows_of(case)
+    rows += _default_rows(case) if with_default and case.info.has_default_limit else ()
     omitted = (*skipped, *(row.result.omission for row in rows if row.result.omission))
     if not rows:
         return Assessment.not_applicable(NAME, "; ".join(skipped) or "the plan has no thresholds", not_checked=omitted)
@@ -105,9 +106,12 @@ def _rows_of(case: Case) -> tuple[list[_Row], list[str]]:
         text = f"the locustfile failed the test: it set exit code {code}"
         step = "see in the script's output and code why it set process_exit_code"
         rows.append(_Row(_OWN, Result(code, False, Message(text, step, details=text))))
-    if case.info.has_default_limit and (result := evaluate_default(case, _failure_limits(case, of_phases=True))):
-        rows.append(_Row(DEFAULT_NAME, result, FAILURE_LIMIT))
     return rows, skipped
+
+
+def _default_rows(case: Case) -> list[_Row]:
+    result = evaluate_default(case, _failure_limits(case, of_phases=True))
+    return [_Row(DEFAULT_NAME, result, FAILURE_LIMIT)] if result else []
 
 
 def _row_of(case: Case, name: str, limit: Limit) -> _Row:

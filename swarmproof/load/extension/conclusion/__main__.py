@@ -25,7 +25,7 @@ def _conclude() -> None:
             preload_conclusion(lambda: True)
         if not sys.stdin.readline():
             return
-    sys.exit(conclude(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)).exit_code)
+    sys.exit(conclude(RunDirectory(Path(sys.argv[1])), Printer(quiet=False)).code_for_locust)
 
 
 if __name__ == "__main__":

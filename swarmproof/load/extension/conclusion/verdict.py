@@ -39,7 +39,7 @@ def stream_of(options: Any) -> TextIO:
 
 
 class Judged(NamedTuple):
-    """The exit code of the verdict, and the report for the console."""
+    """The exit code of the verdict without the default limit, and the report for the console."""
 
     exit_code: int
     text: str

@@ -96,7 +96,11 @@ class RunRecords:
         described = describe_load(environment, role, self.start_ns, clock, self.offered.rate)
         scheduled = LoadInfo(profile=profile, rate_counts=common.rate_counts, unscheduled_classes=common.unscheduled)
         described |= scheduled.without_empty().to_json()
-        update_run_info(run, RunInfo(load=LoadInfo.from_json(described), lists_records=True, needs_time_units=True))
+        info = RunInfo(load=LoadInfo.from_json(described), lists_records=True, needs_time_units=True)
+        options = environment.parsed_options
+        if not is_planned(options) and getattr(options, "exit_code_on_error", 1):  # a supervisor decides this itself
+            info |= RunInfo(has_default_limit=True)
+        update_run_info(run, info)
         self._progress = ProgressWriter(run)
         self._examples = ExampleWriter(run)
         header = own_option(environment.parsed_options, "split_by")
