@@ -10,6 +10,7 @@ from locust.contrib.fasthttp import FastResponse
 from locust.exception import CatchResponseError
 from locust.stats import StatsError
 from requests import Response
+from urllib3 import BaseHTTPResponse
 
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.credentials import Credentials, occurrences_of
@@ -85,6 +86,12 @@ class RawExchange:
         self._message = attribute_of(response, "received_message")
         if not isinstance(self._message, str | bytes | bytearray | dict | list | tuple):
             self._message = None
+
+    def release_socket(self) -> None:
+        """urllib3's finished response refers to its socket, and keeps it open if an interrupted request has lost it."""
+        raw = attribute_of(self._response, "raw")
+        if isinstance(raw, BaseHTTPResponse) and raw.connection is None:
+            raw.close()
 
     @cached_property
     def error(self) -> str:

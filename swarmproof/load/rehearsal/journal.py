@@ -232,6 +232,8 @@ class Journal:
 
     def begin_next_users(self) -> None:
         self.age_secrets()
+        for capture in self._writes:
+            capture.raw.release_socket()
         self.user_number += 1
 
     def age_secrets(self) -> None:
