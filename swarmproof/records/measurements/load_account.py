@@ -135,6 +135,8 @@ class ClassAccount:
     unserved: Counter[int] = field(default_factory=Counter)
     #: By task name, the number of each `TaskEnd`.
     task_ends: dict[str, list[int]] = field(default_factory=lambda: defaultdict(lambda: [0] * len(TaskEnd)))
+    #: By task name, the runs that sent nothing and ended with `interrupt()`. Only release 0.7.0 counted them here.
+    empty_interrupts: Counter[str] = field(default_factory=Counter)
     #: The users that sent a request, tried to connect or got a push.
     active_users: int = 0
     idle: Counter[IdleUser] = field(default_factory=Counter)
@@ -266,6 +268,8 @@ class ClassAccount:
         self.addresses.update(map(str, plain.get("addresses", ())))
         self.ports.update(map(int, plain.get("ports", ())))
         self.connections.add(plain.get("connections", {}), shift_s)
+        for name, count in plain.get("empty_interrupts", {}).items():
+            self.empty_interrupts[str(name)] += int(count)
         self.active_users += int(plain.get("active_users", 0))
         for second, cause, detail, line, tasks, until_s, count in plain.get("idle", ()):
             end = UserEnd(int(second) + shift_s, EndCause(cause), str(detail), str(line), int(tasks))

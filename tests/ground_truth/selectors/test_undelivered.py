@@ -169,3 +169,24 @@ def test_a_class_that_a_shape_got_only_later_is_noted(first_s, expected):
     users = {"A": [4] * 10, "B": [int(second >= first_s) for second in range(10)]}
     case = run_of("p95 < 1s", delta_of(steady("A", "GET /")), PERIOD | LoadInfo(shape_classes=named), users=users)
     assert [(one.kind, one.subject) for one in observations_of_schedules(case)] == expected
+
+
+@pytest.mark.parametrize(
+    ("release", "completed", "interrupts", "expected"),
+    [
+        pytest.param("0.6.0", 0, 0, True, id="0.6.0 counted no interrupts"),
+        pytest.param("0.6.0", 10, 0, None, id="0.6.0, and the task sometimes sends"),
+        pytest.param("0.7.0", 0, 30, True, id="0.7.0 passed no arrival on"),
+        pytest.param("0.7.0", 0, 0, None, id="0.7.0, and the task just returns"),
+        pytest.param("0.7.0", 10, 30, None, id="0.7.0, and the task sometimes sends"),
+    ],
+)
+def test_an_older_run_is_not_faulted_for_a_task_that_only_interrupts(release, completed, interrupts, expected):
+    ends = [completed, 0, 30, 0]
+    tasks = [task("A", "Forum.read", 5, [70, 0, 0, 0]), task("A", "Forum.stop", 5, ends)]
+    profile = resolve([DeclaredClass(name="A", load={"rate": 10})], LoadOptions())
+    load = PERIOD | LoadInfo(profile=profile, versions={"swarmproof": release})
+    case = run_of("p95 < 1s", delta_of(steady("A", "GET /"), tasks=tasks), load)
+    account = {"task_ends": {"Forum.stop": ends}, "empty_interrupts": {"Forum.stop": interrupts}}
+    case.latency.evidence.load.add({"A": account})
+    assert row_of(case)["holds"] is expected

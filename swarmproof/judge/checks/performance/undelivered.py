@@ -24,9 +24,11 @@ from swarmproof.records.measurements.metric_store import HUNG_FACTOR
 from swarmproof.records.run.observations import Observation, split_tolerance, tolerate_options
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.sender_pages import Source
-from swarmproof.records.service.task_times import TaskScope, split_operation, whole_tasks
+from swarmproof.records.service.task_times import TaskEnds, TaskScope, split_operation, whole_tasks
 
 _USUAL_PERCENT: Final = 99
+#: The releases that recorded which tasks sent nothing, but not whether those had called `interrupt()`.
+_WITHOUT_INTERRUPTS: Final = ("0.5.0", "0.6.0")
 
 
 def why_tasks_may_miss(store: LatencyStore, info: RunInfo, limit: Limit) -> Message | None:
@@ -170,12 +172,24 @@ def _arrivals_of(
     arrivals, empty = sum(measured.restricted_to(sources, of=runs).outcomes(*_period(stage))), Counter[str]()
     for source in sources if is_missing else ():
         arrivals += (empty_runs := _empty_runs(measured, source, stage))
-        empty[split_operation(source[1])[1]] += empty_runs
+        if not _may_only_interrupt(store, info, name, task := split_operation(source[1])[1]):
+            empty[task] += empty_runs
     tasks = [task for task, count in empty.most_common() if task and count]
     # The check `load` judges those for which a queue had no row.
     account = store.evidence.load.classes.get(name) or ClassAccount()
     rowless = min(account.empty_for_queues, sum(_total(use.misses, stage) for use in account.queues.values()))
     return EmptyArrivals(name, max(empty.total() - rowless, 0), arrivals, tasks, bool(info.load.worker_counts))
+
+
+def _may_only_interrupt(store: LatencyStore, info: RunInfo, user_class: str, task: str) -> bool:
+    """Whether a task of an older run, which could not pass its arrival on, may only ever have left its task set."""
+    account = store.evidence.load.classes[user_class]
+    ends = TaskEnds(*account.task_ends.get(task, ()))
+    if ends.completed or ends.failed or not ends.sent_nothing:
+        return False
+    if info.load.versions.get("swarmproof") in _WITHOUT_INTERRUPTS:
+        return True
+    return account.empty_interrupts[task] >= ends.sent_nothing
 
 
 def _empty_runs(store: LatencyStore, source: Source, stage: Stretch | None) -> int:
