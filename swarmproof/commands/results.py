@@ -9,10 +9,9 @@ from swarmproof.commands.options import Details, Markdown, Quiet, Thresholds, To
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.portable.text import with_patterns_expanded
 from swarmproof.running.api.startup import import_quickly
-lazy from swarmproof.commands.runs import compare_runs, report_runs, trend_of_paths
+lazy from swarmproof.commands.runs import compare_runs, renew_exports, report_runs, trend_of_paths
 lazy from swarmproof.judge.claims import known_claims
 lazy from swarmproof.judge.observations.tolerances import parse_tolerance
-lazy from swarmproof.records.exports import write_exports
 lazy from swarmproof.records.run_directory import RunDirectory, follow_latest
 lazy from swarmproof.records.storage.damage import open_salvaged
 lazy from swarmproof.report.outcome import check_path
@@ -49,6 +48,7 @@ def check(
 ) -> None:
     """Check a stored run or a history file.
 
+    A result that differs replaces the run's verdict.json, and the old one is kept in the run's `earlier/`.
     `--threshold` and `--tolerate` add to those of the run, and leave its verdict.json as it is.
 
     Exit code: 0 valid, 1 invalid, 2 unknown, 3 harness error, 4 valid but a threshold was missed.
@@ -111,7 +111,7 @@ def report(
     with progress_bar(run_dirs, printer):
         report_runs(run_dirs, printer, html=html, as_json=as_json, markdown=markdown)
         for path in run_dirs if exports else ():
-            write_exports(RunDirectory.open(path))
+            renew_exports(RunDirectory.open(path), printer)
 
 
 def compare(

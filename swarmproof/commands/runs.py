@@ -5,7 +5,9 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from swarmproof.records.exports import write_exports
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError, write_atomically
+from swarmproof.records.storage.replacing import replacing, write_output
 from swarmproof.report import print_report
 from swarmproof.report.comparison.comparing import compare
 from swarmproof.report.comparison.gate import exit_code, judge_changes, read_change
@@ -36,15 +38,26 @@ def report_runs(
     if len(runs) == 1 and html is None:
         contents = read_contents(runs[0])
         try:
-            write_reports(runs[0], contents)
+            with replacing(runs[0].path) as new:
+                write_reports(new.drafts, contents)
         except OSError as error:
             raise RunDirectoryError(
                 f"cannot write the report into {runs[0].path}: {error.strerror}; copy the run to a writable directory"
             ) from error
         finally:
             print_report(runs[0], printer.out, contents)
+        if new.kept:
+            printer.warn(new.kept.text)
         return
     _show_trend(runs, printer, html)
+
+
+def renew_exports(run: RunDirectory, printer: Printer) -> None:
+    """Write the files of `report --exports`. Errors: RunDirectoryError, OSError."""
+    with replacing(run.path) as new:
+        write_exports(run, into=new.drafts)
+    if new.kept:
+        printer.warn(new.kept.text)
 
 
 def trend_of_paths(paths: Sequence[Path], printer: Printer, html: Path | None) -> list[Path]:
@@ -109,7 +122,9 @@ def compare_runs(
 
 def _write(path: Path, text: str, option: str = "--html") -> None:
     try:
-        write = write_markdown if option == "--markdown" else write_atomically
-        write(path, text)
+        if option == "--markdown":  # it may have to be appended to
+            write_markdown(path, text)
+        elif kept := write_output(path, lambda draft: write_atomically(draft, text))[1]:
+            Printer().warn(kept.text)
     except OSError as error:
         raise RunDirectoryError(f"cannot write {path}: {error.strerror}; choose another with {option}") from error

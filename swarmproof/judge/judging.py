@@ -3,6 +3,7 @@
 import logging
 import time
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -50,9 +51,10 @@ from swarmproof.records.run.load_kinds import INTERNAL_ERROR
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
-from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
+from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
 from swarmproof.records.storage.damage import open_salvaged
 from swarmproof.records.storage.latency_loader import LatencyLoader
+from swarmproof.records.storage.replacing import Replacement, replacing
 lazy from swarmproof.judge.checks.consistency import beside_keys
 
 logger = logging.getLogger(__name__)
@@ -92,8 +94,8 @@ def judge(
     `claims` replaces the plan's claim: "linearizable", "sequential" or "no lost writes" for keys, or an isolation level
     such as "snapshot isolation" for transactions. `limits` bounds the search for an order of the operations. With
     `write`, the result is saved as verdict.json, and any counterexample as counterexample.json. That is not done with
-    `limits`, or with a claim that no workload of the run has. The result for another claim lists the run's claim as
-    not checked, and saving it logs a warning.
+    `limits`, or with a claim that no workload of the run has. A stored result that differs moves to the run's
+    `earlier/`, and a warning in the log says so. The result for another claim lists the run's claim as not checked.
 
     Missing or damaged records rule out "valid"; the check `records` names them. Raises RunDirectoryError if there is no
     such run, HistoryError if its history cannot be checked at all, and OSError if the result cannot be written.
@@ -102,7 +104,10 @@ def judge(
     verdict = judge_run(run, LatencyLoader(), limits=limits, claims=claims)
     is_checkable = not why_uncheckable(claims, [checked.workload for checked in verdict.claimed])
     if write and limits is None and is_checkable:
-        write_verdict(run, verdict)
+        with replacing(run.path) as new:
+            draft_verdict(run, verdict, new)
+        if new.kept:
+            logger.warning("%s", new.kept.text)
         if claims and replaced_claims(run, verdict):
             logger.warning("%s now has the result for %r; write=False prevents that", run.file(VERDICT_JSON), claims)
     return verdict
@@ -143,13 +148,21 @@ def replaced_claims(run: RunDirectory, verdict: Verdict) -> list[str]:
 
 
 def write_verdict(run: RunDirectory, verdict: Verdict) -> None:
-    """verdict.json and counterexample.json. Errors: OSError."""
+    """Write verdict.json and counterexample.json, where no earlier result is stored. Errors: OSError."""
     run.write_json(VERDICT_JSON, verdict.to_json())
-    example = verdict.counterexample
-    if example is not None:
+    if (example := verdict.counterexample) is not None:
         run.write_json(COUNTEREXAMPLE_JSON, example)
-    else:
-        run.file(COUNTEREXAMPLE_JSON).unlink(missing_ok=True)
+
+
+def draft_verdict(run: RunDirectory, verdict: Verdict, new: Replacement) -> None:
+    """Let `verdict` replace the stored one. If only `judged_in_s` differs, it takes that. Errors: OSError."""
+    write_verdict(new.drafts, verdict)
+    new.outdated.add(COUNTEREXAMPLE_JSON)
+    with suppress(OSError, RunDirectoryError, LookupError, TypeError, ValueError):  # there is none, or it is damaged
+        stored = run.read_json(VERDICT_JSON)
+        if stored == new.drafts.read_json(VERDICT_JSON) | {"judged_in_s": stored["judged_in_s"]}:
+            verdict.judged_in_s = float(stored["judged_in_s"])
+            new.drafts.file(VERDICT_JSON).unlink()
 
 
 def check_history(

@@ -30,13 +30,13 @@ def write_tables(run: RunDirectory, store: LatencyStore) -> None:
         _write_breakdown(run, breakdown_of(store, info.load), dict(info.labels))
 
 
-def write_exports(run: RunDirectory, *, loader: LatencyLoader | None = None) -> None:
-    """Write all exports from the run's records. Raises RunDirectoryError or OSError."""
+def write_exports(run: RunDirectory, *, loader: LatencyLoader | None = None, into: RunDirectory | None = None) -> None:
+    """Write all exports from the run's records, by default into its directory. Raises RunDirectoryError or OSError."""
     store, info = (loader or LatencyLoader()).load(run), read_run_info(run)
-    load, labels = info.load, dict(info.labels)
-    _write_requests(run, store, labels)
-    _write_breakdown(run, breakdown_of(store, load), labels)
-    write_hlog(store, run.file(LATENCY_HLOG), load.start_time or 0.0, labels=labels_text(labels))
+    load, labels, into = info.load, dict(info.labels), into or run
+    _write_requests(into, store, labels)
+    _write_breakdown(into, breakdown_of(store, load), labels)
+    write_hlog(store, into.file(LATENCY_HLOG), load.start_time or 0.0, labels=labels_text(labels))
 
 
 def _write_requests(run: RunDirectory, store: LatencyStore, labels: dict[str, str]) -> None:

@@ -20,6 +20,7 @@ from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.run.load_info import LoadInfo, LocustExit
 from swarmproof.records.run.run_info import RunInfo, Spread, update_load_info, update_run_info
 from swarmproof.records.run_directory import (
+    COUNTEREXAMPLE_JSON,
     JUNIT_XML,
     OUTAGES_CSV,
     REPORT_HTML,
@@ -32,6 +33,7 @@ from swarmproof.records.run_directory import (
 from swarmproof.records.storage.damage import open_salvaged
 from swarmproof.records.storage.file_list import RECORDS_JSON, write_file_list
 from swarmproof.records.storage.latency_loader import LatencyLoader
+from swarmproof.records.storage.replacing import EARLIER, set_aside
 from swarmproof.records.storage.salvage import SalvagedRun
 from swarmproof.report.contents import Contents, read_contents
 from swarmproof.report.junit import render_junit, write_junit
@@ -74,6 +76,10 @@ def conclude(
     is one more harness error, and is not raised. `markdown` is the file of `--markdown`.
     """
     problems, loader = list(problems), loader or LatencyLoader()
+    with _noting_errors(problems, f"{EARLIER}/ into {run.path}"):
+        # Left by a `check` during the load, or by an earlier run in the same `--run-dir`.
+        if kept := set_aside(run.path, (VERDICT_JSON, COUNTEREXAMPLE_JSON, JUNIT_XML, REPORT_HTML)):
+            printer.warn(kept.text)
     with progress_bar([run.path], printer):
         with _noting_errors(problems, f"{OUTAGES_CSV} into {run.path}"):
             salvaged = SalvagedRun(run.path)  # the check reports any damage

@@ -2,7 +2,7 @@
 
 import json
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.core.details import wants_details
@@ -11,7 +11,7 @@ from swarmproof.judge import Verdict
 from swarmproof.judge.claims import why_uncheckable
 from swarmproof.judge.exports import write_export
 from swarmproof.judge.files import judge_file
-from swarmproof.judge.judging import judge_run, replaced_claims, write_verdict
+from swarmproof.judge.judging import draft_verdict, judge_run, replaced_claims
 from swarmproof.judge.rechecking.amended import recheck
 from swarmproof.records.run_directory import (
     JUNIT_XML,
@@ -22,6 +22,7 @@ from swarmproof.records.run_directory import (
 )
 from swarmproof.records.storage.formats import check_run_formats
 from swarmproof.records.storage.latency_loader import LatencyLoader
+from swarmproof.records.storage.replacing import Kept, replacing, write_output
 from swarmproof.report.contents import BROKEN, Contents, read_contents
 from swarmproof.report.json_values import mapping
 from swarmproof.report.result import result_of
@@ -44,28 +45,21 @@ lazy from swarmproof.report import write_html, write_junit
 EXPORT_NAME = "history.jsonl"
 
 
-def written_or_why(run: RunDirectory, write: Callable[[], object], what: str) -> list[str]:
-    """Call `write`, which writes the file `what` into the run. Returns why it failed, or []."""
-    try:
-        write()
-    except OSError as error:
-        return [f"cannot write {what} into {run.path}: {error.strerror or error}"]
-    return []
-
-
 def write_reports(run: RunDirectory, contents: Contents | None = None) -> None:
-    """Write report.html and junit.xml from the files in the run directory. Errors: OSError."""
+    """Write report.html and junit.xml, by default from the files in the run directory. Errors: OSError."""
     contents = contents or read_contents(run)
     write_junit(run, contents)
     write_html(run, contents)
 
 
-def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader) -> None:
-    """Write verdict.json. If that changes the result, the run's reports are rebuilt, so that they cannot disagree."""
-    before = _stored_outcome(run)
-    write_verdict(run, verdict)
-    if _stored_outcome(run) != before and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
-        write_reports(run, read_contents(run, loader=loader))
+def _replace_verdict(run: RunDirectory, verdict: Verdict, loader: LatencyLoader, *, with_reports: bool) -> Kept | None:
+    """Write verdict.json. With `with_reports`, a changed result also rebuilds the run's reports. Errors: OSError."""
+    with replacing(run.path) as new:
+        draft_verdict(run, verdict, new)
+        has_changed = new.drafts.file(VERDICT_JSON).exists() and _stored_outcome(new.drafts) != _stored_outcome(run)
+        if with_reports and has_changed and any(run.file(name).exists() for name in (JUNIT_XML, REPORT_HTML)):
+            write_reports(new.drafts, read_contents(run, verdict, loader=loader))
+    return new.kept
 
 
 def _stored_outcome(run: RunDirectory) -> object:
@@ -91,11 +85,11 @@ def check_path(
     """Check a run directory or a history file, print the result and return the exit code.
 
     `as_json` prints the text of verdict.json. `claims` replaces the plan's consistency model. With `store`, the result
-    replaces the run's verdict.json, unless it rests on later marks, `tolerate` or `thresholds`. A directory that cannot
-    be written, such as an archive, is still checked. Errors: HistoryError, RunDirectoryError.
+    replaces the run's verdict.json, which is kept, unless it rests on later marks, `tolerate` or `thresholds`. A
+    directory that cannot be written, such as an archive, is still checked. Errors: HistoryError, RunDirectoryError.
     """
     warnings: list[str] = []
-    amended = None
+    amended = kept = None
     if path.is_dir():
         if given := [flag for flag, value in (("--model", model), ("--initial", initial)) if value is not None]:
             raise RunDirectoryError(
@@ -107,29 +101,31 @@ def check_path(
         store = store and not amended
         if why := why_uncheckable(claims, [one.workload for one in verdict.claimed]):
             raise RunDirectoryError(f"{path}: {why}")
-        if store and claims and replaced_claims(run, verdict):
-            # The reports stay, so that a weaker claim cannot hide a violation from a CI job that collects them.
-            warnings = written_or_why(run, lambda: write_verdict(run, verdict), VERDICT_JSON)
-            if not warnings and not as_json:  # scripts may read both output streams as JSON
-                warnings = [
-                    f"{VERDICT_JSON} now has the result for {claims!r}, which the run did not claim, and the reports "
-                    "are unchanged; a check without --claims restores it, and --no-store only prints the result"
-                ]
-        elif store:
-            warnings = written_or_why(run, lambda: _replace_verdict(run, verdict, loader), VERDICT_JSON)
+        # The reports stay, so that a weaker claim cannot hide a violation from a CI job that collects them.
+        has_other_claim = bool(claims and replaced_claims(run, verdict))
+        try:
+            kept = _replace_verdict(run, verdict, loader, with_reports=not has_other_claim) if store else None
+        except OSError as error:
+            warnings = [f"cannot write {VERDICT_JSON} into {run.path}: {error.strerror or error}"]
+        if store and has_other_claim and not warnings and not as_json:
+            warnings = [
+                f"{VERDICT_JSON} now has the result for {claims!r}, which the run did not claim, and the reports "
+                "are unchanged; a check without --claims restores it, and --no-store only prints the result"
+            ]
     elif path.exists() and (tolerate or thresholds):
         raise RunDirectoryError(f"{path} is a file; only a run directory can be checked with --tolerate or --threshold")
     elif path.exists():
         verdict = judge_file(path, model=model, initial=initial, claims=claims)
     else:
         raise RunDirectoryError(f"{path} does not exist; expected a run directory or a history file")
-    if as_json:
-        print(json.dumps(verdict.to_json(), indent=1))
+    if as_json:  # scripts may read both output streams as JSON
+        print(json.dumps(verdict.to_json() | ({"earlier_result": str(kept.folder)} if kept else {}), indent=1))
     else:
         contents = (
             read_contents(run, verdict, loader=loader, amended=amended) if path.is_dir() else _of_history(verdict)
         )
         _show(verdict, contents, printer, with_report=path.is_dir() and not (claims or amended))
+        warnings += [kept.text] if kept else []
     for sentence in warnings:
         printer.warn(sentence)
     return verdict.exit_code
@@ -169,10 +165,17 @@ def export(path: Path, output: Path | None) -> tuple[int, Path | None]:
     if output is not None and str(output) == "-":
         write_utf8()
         return write_export(run, sys.stdout), None
-    check_run_formats(run)  # before an earlier export is overwritten
     target = output or run.file(EXPORT_NAME)
+
+    def write(draft: Path) -> int:
+        with draft.open("w", encoding="utf-8") as file:
+            return write_export(run, file)
+
+    check_run_formats(run)
     try:
-        with target.open("w", encoding="utf-8") as file:
-            return write_export(run, file), target
+        count, kept = write_output(target, write)
     except OSError as error:
         raise RunDirectoryError(f"cannot write {target}: {error.strerror}; choose another with --output") from error
+    if kept:
+        Printer().warn(kept.text)
+    return count, target

@@ -34,7 +34,8 @@ def test_another_claim_replaces_the_verdict_but_no_report(tmp_path: Path, capsys
     reports = {name: run.file(name).read_bytes() for name in ("junit.xml", "report.html")}
     assert check_path(run.path, Printer(), as_json=True, claims="no lost writes") == 0
     printed, stored = capsys.readouterr(), run.read_json("verdict.json")
-    assert (json.loads(printed.out), printed.err, stored["verdict"]) == (stored, "", VALID)
+    kept = {"earlier_result": str(run.file("earlier/1"))}
+    assert (json.loads(printed.out), printed.err, stored["verdict"]) == (stored | kept, "", VALID)
     assert "linearizable" in stored["not_checked"][0]
     assert not run.file("counterexample.json").exists()
     assert {name: run.file(name).read_bytes() for name in reports} == reports

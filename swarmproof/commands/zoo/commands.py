@@ -9,7 +9,7 @@ import typer
 lazy from swarmproof.commands.zoo import table
 lazy from swarmproof.commands.zoo.catalogue import HEALTHY
 lazy from swarmproof.commands.zoo.healthy import run_healthy
-lazy from swarmproof.commands.zoo.run import chosen, run_zoo
+lazy from swarmproof.commands.zoo.run import chosen, keep_earlier, run_zoo
 lazy from swarmproof.commands.zoo.table import listing
 lazy from swarmproof.records.run_directory import make_ignored_folder
 lazy from swarmproof.report.markdown import write_markdown
@@ -86,6 +86,7 @@ def healthy(
     """
     printer = Printer()
     make_ignored_folder(out)
+    keep_earlier(out / "healthy.json", printer.result)
     tallies = []
     for store, count in (("raft", runs), ("etcd", etcd_runs)):
         if count:

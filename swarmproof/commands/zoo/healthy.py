@@ -50,7 +50,7 @@ def run_healthy(
     """Run the scenario with every seed. Run directories of valid runs are removed, unless `keep`."""
     tally = Tally(scenario.target)
     for seed in seeds:
-        outcome = run_scenario(scenario.plan(seed), root / f"healthy-{scenario.target}" / str(seed))
+        outcome = run_scenario(scenario.plan(seed), root / f"healthy-{scenario.target}" / str(seed), say)
         note = count(tally, outcome, seed)
         say(f"{scenario.target} seed {seed}: {outcome.verdict}" + (f", {note}" if note else ""))
         tidy(outcome, keep or bool(note))

@@ -14,6 +14,7 @@ from swarmproof.commands.zoo.catalogue import CATALOGUE, Exhibit
 from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.run_directory import LATEST
+from swarmproof.records.storage.replacing import set_aside
 from swarmproof.running.api import runner
 from swarmproof.running.api.errors import RunError, RunTimeout
 from swarmproof.running.plan.errors import PlanError
@@ -107,18 +108,19 @@ def run_zoo(
     rows = []
     known_twins: dict[str, Outcome] = {}
     numbers = list(seeds)
+    keep_earlier(root / RESULTS_JSON, say)
     for exhibit in exhibits:
         row = Row(exhibit)
         rows.append(row)
         for seed in numbers:
-            outcome = run_scenario(exhibit.scenario.plan(seed, exhibit.bug), root / exhibit.name / str(seed))
+            outcome = run_scenario(exhibit.scenario.plan(seed, exhibit.bug), root / exhibit.name / str(seed), say)
             count_bug(row, outcome, seed)
             tidy(outcome, keep or bool(row.missed and row.missed[-1].startswith(f"seed {seed}:")))
             if not twins:
                 continue
             plan = exhibit.twin_plan_of.plan(seed)
             if plan not in known_twins:
-                known_twins[plan] = run_scenario(plan, root / f"{exhibit.name}-twin" / str(seed))
+                known_twins[plan] = run_scenario(plan, root / f"{exhibit.name}-twin" / str(seed), say)
                 tidy(known_twins[plan], keep or known_twins[plan].verdict != VALID)
             count_twin(row, known_twins[plan], seed)
         say(line_of(row))
@@ -126,9 +128,15 @@ def run_zoo(
     return rows
 
 
-def run_scenario(plan: str, directory: Path) -> Outcome:
+def keep_earlier(path: Path, say: Callable[[str], None]) -> None:
+    """Make room for a new result or run at `path`."""
+    if kept := set_aside(path.parent, [path.name]):
+        say(f"the earlier {path} is kept in {kept.folder}")
+
+
+def run_scenario(plan: str, directory: Path, say: Callable[[str], None]) -> Outcome:
     """Save the plan's text in `directory` and run it. A run without a verdict is an outcome too."""
-    shutil.rmtree(directory, ignore_errors=True)
+    keep_earlier(directory, say)
     directory.mkdir(parents=True)
     path = directory / "plan.toml"
     path.write_text(plan, "utf-8")

@@ -6,6 +6,8 @@ import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON
+from swarmproof.records.storage.replacing import EARLIER, set_aside
 from swarmproof.running.search.trial import Trial, worst_of
 
 _BLOCK_BYTES = 512
@@ -19,15 +21,23 @@ class DiskLimit:
         self._sizes: dict[Path, int] = {}
 
     def apply(self, trials: Sequence[Trial]) -> None:
-        """The nodes' data goes first, then whole runs: valid ones, older ones. The worst run always stays."""
+        """The nodes' data goes first, then whole runs: valid ones, older ones. The worst run always stays.
+
+        The verdict of a removed run is kept in `earlier/` beside it.
+        """
         for trial in trials:
             if trial.directory not in self._sizes:
                 self._sizes[trial.directory] = size_bytes(trial.directory)
         for run, path in self._removable(trials):
             if sum(self._sizes.values()) <= self.max_bytes:
                 return
+            kept = run.parent / EARLIER / run.name
+            try:
+                set_aside(run, (VERDICT_JSON, COUNTEREXAMPLE_JSON) if path == run else (), under=kept)
+            except OSError:
+                continue
             shutil.rmtree(path, ignore_errors=True)
-            self._sizes[run] = size_bytes(run)
+            self._sizes[run] = size_bytes(run) + size_bytes(kept)
             self.removed_runs += path == run and not run.exists()
             self.removed_data = True
 

@@ -37,6 +37,7 @@ from swarmproof.records.run_directory import (
     slug_of,
     write_atomically,
 )
+from swarmproof.records.storage.replacing import EARLIER
 from swarmproof.report.junit import render_single_case
 from swarmproof.report.junit_file import requested_junit_file
 from swarmproof.report.numbers import some
@@ -298,7 +299,8 @@ class Series:
         summary.add_fact("time", f"{some(len(self.trials), 'run')} in {show_s(round(self.elapsed_s))}")
         if self._disk.removed_data:
             runs = f" and {some(self._disk.removed_runs, 'whole run')}" if self._disk.removed_runs else ""
-            summary.add_fact("disk", f"the nodes' data{runs} had to be removed to stay within --max-disk")
+            kept = f"; their verdicts are kept in {EARLIER}/" if runs else ""
+            summary.add_fact("disk", f"the nodes' data{runs} had to be removed to stay within --max-disk{kept}")
         not_checked = not_checked_in(self.trials)
         summary.lists = [*summary.lists, ("Not checked", not_checked)]
         summary.data = {

@@ -89,6 +89,15 @@ def test_the_disk_limit_removes_data_before_runs_and_keeps_the_worst(tmp_path, l
     assert [one.number for one in trials if one.link and (one.directory / "nodes/n1/log").exists()] == kept
 
 
+def test_the_disk_limit_keeps_the_verdicts_of_the_runs_that_it_removes(tmp_path):
+    removed, worst = trial_in(tmp_path, 1, 0), trial_in(tmp_path, 2, 1)
+    for trial in (removed, worst):
+        (trial.directory / "verdict.json").write_text(str(trial.number))
+    DiskLimit(1).apply([removed, worst])
+    verdicts = {path.parent: path.read_text() for path in tmp_path.rglob("verdict.json")}
+    assert verdicts == {tmp_path / "earlier" / removed.directory.name: "1", worst.directory: "2"}
+
+
 def test_the_disk_limit_does_not_follow_links(tmp_path):
     (tmp_path / "own").mkdir()
     (tmp_path / "own/file").write_text("precious")
