@@ -322,7 +322,11 @@ class FastHttpSession(SessionState):
             response = self._without_answer(trip, failure)
             response.first_byte_ns = self._first_byte_ns(trip, failure)
             if isinstance(failure, ConnectFailed):
-                self.pace.refused()  # a user without think time would do nothing but knock
+                try:
+                    self.pace.refused()  # a user without think time would do nothing but knock
+                except BaseException as error:  # its user is stopped during that pause
+                    recording.raised(manner.name, (intended_ns, trip.call_ns, trip.return_ns), error)
+                    raise
             elif isinstance(failure, Malformed):
                 recording.violation(
                     failure.kind,
