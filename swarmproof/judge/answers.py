@@ -6,8 +6,9 @@ from enum import StrEnum
 from typing import Any, Final
 
 from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_THRESHOLD, EXIT_UNKNOWN, EXIT_VALID
+from swarmproof.core.machine_errors import remedy_in
 from swarmproof.judge.finding import Finding, LostWrites
-from swarmproof.judge.kinds import FAULTS, NOTHING_EXAMINED, RECOVERY_LIMIT
+from swarmproof.judge.kinds import FAULTS, GENERATOR_TROUBLE, NOTHING_EXAMINED, RECOVERY_LIMIT, SHORTAGE
 from swarmproof.judge.kinds.table import KINDS, default_next_step, kind_of
 from swarmproof.judge.questions import (
     DATA,
@@ -24,6 +25,7 @@ from swarmproof.judge.questions import (
     VALID,
     Question,
 )
+from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.service_kinds import in_one_line
 
 __all__ = ["Answer", "Decision", "Finding", "LostWrites", "Question", "Value", "decide", "harness_error"]
@@ -117,7 +119,8 @@ def decide(findings: Iterable[Finding]) -> Decision:
 
 def harness_error(problem: str, kind: str = HARNESS_ERROR) -> Finding:
     """Return the finding for something that kept swarmproof from running or reporting the test."""
-    return Finding(TEST, kind, "", HARNESS_ERROR, in_one_line(problem))
+    remedy = remedy_in(problem)
+    return Finding(TEST, MACHINE_FAILURE if remedy else kind, "", HARNESS_ERROR, in_one_line(problem), next_step=remedy)
 
 
 def _with_next_steps(findings: Iterable[Finding]) -> Iterator[Finding]:
@@ -133,7 +136,13 @@ def _importance(finding: Finding) -> tuple[int, ...]:
         return finding.rank, not finding.examined, _ORDER_OF_PASSES.index(finding.question)
     # A slow generator may explain an open recovery or limit, but not that requests, writes or reads never worked.
     is_lag = _only_distorts_times(finding)
-    return finding.rank, kind_of(finding.kind).is_minor, _ORDER.index(REPLIES if is_lag else finding.question), is_lag
+    place = _ORDER.index(REPLIES if is_lag else finding.question)
+    return finding.rank, not _is_of_machine(finding), kind_of(finding.kind).is_minor, place, is_lag
+
+
+def _is_of_machine(finding: Finding) -> bool:
+    """What the generator's machine has refused comes first, because any other problem may follow from it."""
+    return finding.kind == MACHINE_FAILURE or (finding.kind, finding.subject) == (GENERATOR_TROUBLE, SHORTAGE)
 
 
 def _only_distorts_times(finding: Finding) -> bool:

@@ -48,7 +48,6 @@ from swarmproof.records.histories.jsonl import JsonLines
 from swarmproof.records.histories.ledgers import LEDGER
 from swarmproof.records.histories.operations import HistoryError, Operation
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR
-from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT, FAILED_HARNESS
 from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory, RunDirectoryError
@@ -254,7 +253,7 @@ def _harness_kinds(case: Case, problems: Sequence[str]) -> dict[str, str]:
     """A process that died is both a harness error and an observation. With one kind, they become one finding."""
     kind = FAILED_HARNESS if any(observed.kind == FAILED_HARNESS for observed in case.observations) else EXIT
     deaths = {problem: kind for problem in problems if problem in (case.info.unexpected_deaths or ())}
-    causes = dict.fromkeys(case.damage.values(), DAMAGED_RECORDS)
+    causes = {observed.text: observed.kind for observed in records.observations_of_damage(case)}
     causes |= {observed.text: INTERNAL_ERROR for observed in case.observations if observed.kind == INTERNAL_ERROR}
     known = deaths | {problem: causes[problem] for problem in problems if problem in causes}
     if known or not case.info.load.lost_workers or case.info.tolerates_lost_workers:

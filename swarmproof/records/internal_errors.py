@@ -17,6 +17,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final, NamedTuple
 
+from swarmproof.core.machine_errors import machine_failure, remedy_in
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
+from swarmproof.records.run.observations import Observation
 from swarmproof.records.tracking.exception_state import exception_state
 
 logger = logging.getLogger("swarmproof.fleet")
@@ -30,6 +33,17 @@ class InternalError(NamedTuple):
     #: The file name and line number at which it was raised.
     line: str
     text: str
+
+    @classmethod
+    def of(cls, error: BaseException, process: str) -> InternalError:
+        line, message = line_of(error), message_of(error)[:_MAX_TEXT_CHARS]
+        text = f"swarmproof's {process} raised {type(error).__name__} at {line}: {message}"
+        return cls(line, machine_failure(error) or text)
+
+    def observation(self) -> Observation:
+        """A file that the machine refuses is no bug of ours."""
+        remedy = remedy_in(self.text)
+        return Observation(MACHINE_FAILURE if remedy else INTERNAL_ERROR, self.line, self.text, next_step=remedy)
 
 
 class InternalErrors:
@@ -51,8 +65,7 @@ class InternalErrors:
         if line in self._lines or len(self._lines) >= _MAX_LINES:
             return
         self._lines.add(line)
-        text = f"swarmproof's load generator raised {type(error).__name__} at {line}"
-        self._new.append(InternalError(line, f"{text}: {message_of(error)[:_MAX_TEXT_CHARS]}"))
+        self._new.append(InternalError.of(error, "load generator"))
         self.on_new()
 
     def add_and_log(self, error: BaseException) -> None:
@@ -63,7 +76,7 @@ class InternalErrors:
         self.add(error)
         if len(self._lines) > known:
             try:
-                logger.error("internal error\n%s", "".join(traceback.format_exception(error)))
+                logger.error("%s", log_text(error, "internal error"))
             except Exception:  # our filters of the log may be what has failed; the error itself is recorded
                 return
 
@@ -89,6 +102,13 @@ def message_of(error: BaseException) -> str:
         return str(error).encode(errors="backslashreplace").decode()
     except Exception:
         return "(its message cannot be read)"
+
+
+def log_text(error: BaseException, heading: str) -> str:
+    """Return an exception's traceback, or one line if our code has only met a failure of the machine."""
+    if is_internal(error) and (failure := machine_failure(error)):
+        return f"{failure}; {remedy_in(failure)}"
+    return f"{heading}\n{''.join(traceback.format_exception(error))}"
 
 
 def is_internal(error: BaseException) -> bool:

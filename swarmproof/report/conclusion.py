@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from swarmproof.core.exit_codes import EXIT_HARNESS
-from swarmproof.core.redaction import redact_data
+from swarmproof.core.machine_errors import cannot_write, remedy_in
 from swarmproof.judge import Verdict
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.judging import judge_run, judge_under_locust, write_verdict
@@ -112,16 +112,16 @@ def judge_and_publish(
         problems.append(f"cannot check this run: {error}")
     unstored = _store(run, verdict, problems)
     problems += unstored
-    contents = read_contents(run, loader=loader)
+    contents = read_contents(run, verdict if unstored else None, loader=loader)
     contents.problems = problems
-    if verdict is None or unstored:
-        contents.verdict = redact_data(verdict.to_json()) if verdict else {}
+    if verdict is None:
+        contents.verdict = {}
     if failed := _write_reports(contents) or _write_summary(contents, markdown):
         problems += failed
         _store(run, verdict, problems)  # the files that can be written must show this harness error too
         _write_reports(contents)
         problems += [problem for problem in _write_summary(contents, markdown) if problem not in problems]
-    for problem in problems:
+    for problem in sorted(problems, key=lambda problem: not remedy_in(problem)):
         if printer.quiet or problem not in (contents.info.unexpected_deaths or ()):  # printed when it happened
             printer.error(problem)
     printer.say("")
@@ -180,4 +180,4 @@ def _noting_errors(problems: list[str], file: str, advice: str = "") -> Iterator
     except (HistoryError, RunDirectoryError) as error:
         problems.append(str(error))
     except OSError as error:
-        problems.append(f"cannot write {file}: {error.strerror or error}{advice}")
+        problems.append(cannot_write(file, error) + advice)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable.text import write_utf8
 from swarmproof.judge import Verdict
 from swarmproof.judge.claims import why_uncheckable
@@ -106,7 +107,7 @@ def check_path(
         try:
             kept = _replace_verdict(run, verdict, loader, with_reports=not has_other_claim) if store else None
         except OSError as error:
-            warnings = [f"cannot write {VERDICT_JSON} into {run.path}: {error.strerror or error}"]
+            warnings = [cannot_write(f"{VERDICT_JSON} into {run.path}", error)]
         if store and has_other_claim and not warnings and not as_json:
             warnings = [
                 f"{VERDICT_JSON} now has the result for {claims!r}, which the run did not claim, and the reports "

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from swarmproof.core.details import wants_details
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable import system
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.hops.watch import layout_of
@@ -273,7 +274,7 @@ class Session:
         except (HistoryError, RunDirectoryError) as error:
             self._add_problem(str(error))
         except OSError as error:
-            self._add_problem(f"cannot write {what} into {self._run.path}: {error.strerror or error}")
+            self._add_problem(cannot_write(f"{what} into {self._run.path}", error))
 
     def _add_problem(self, sentence: str) -> None:
         if sentence not in self._problems:
@@ -428,7 +429,7 @@ class Session:
             self._read_phase.release_locust()
             self._fleet.stop()
             raise LoadRefused(refusal)
-        raise HarnessFailed(f"Locust ended before any load; {self._fleet.last_words()}")
+        raise HarnessFailed(self._fleet.known_cause() or f"Locust ended before any load; {self._fleet.last_words()}")
 
     def _check_targets(self) -> None:
         """Raise HarnessFailed if the network, or a server without replicas, is gone. A cluster may lose a node."""

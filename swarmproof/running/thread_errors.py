@@ -1,11 +1,12 @@
 """Reports an exception that ends one of the supervisor's threads: what that thread watched or recorded is missing."""
 
+import sys
 import threading
 from collections.abc import Callable
 
-from swarmproof.records.internal_errors import line_of, message_of
-from swarmproof.records.run.load_kinds import INTERNAL_ERROR
-from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.core.machine_errors import machine_failure
+from swarmproof.records.internal_errors import InternalError
+from swarmproof.records.run.observations import append_observation
 from swarmproof.records.run_directory import RunDirectory
 
 
@@ -16,11 +17,12 @@ def observe_thread_errors(current_run: Callable[[], RunDirectory]) -> Callable[[
     def hook(arguments: threading.ExceptHookArgs) -> None:
         try:  # printing comes second, because a closed stream may be what has ended the thread
             if isinstance(error := arguments.exc_value, Exception):
-                line = line_of(error)
-                text = f"swarmproof's supervisor raised {type(error).__name__} at {line}: {message_of(error)}"
-                append_observation(current_run(), Observation(INTERNAL_ERROR, line, text))
+                append_observation(current_run(), InternalError.of(error, "supervisor").observation())
         finally:
-            previous(arguments)
+            if arguments.exc_value and (failure := machine_failure(arguments.exc_value)):
+                print(f"error: {failure}", file=sys.stderr)
+            else:
+                previous(arguments)
 
     def stop() -> None:
         if threading.excepthook is hook:

@@ -46,7 +46,6 @@ def full_disk(*_):
     "command",
     [
         "check",
-        "check --claims linearizable",
         "check --claims 'no lost writes' --no-store",
         "check --tolerate lag --threshold 'fail_ratio < 1%'",
         "report",

@@ -16,7 +16,8 @@ from swarmproof.judge.questions import DATA, UNKNOWN
 from swarmproof.records.histories.operations import INFO
 from swarmproof.records.measurements.latency import OK, LatencyRecorder, LatencyStore
 from swarmproof.records.run.faults import FaultRecord, append_fault
-from swarmproof.records.run.observations import DAMAGED_RECORDS, Observation, append_observation
+from swarmproof.records.run.load_kinds import MACHINE_FAILURE
+from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.run.service_kinds import EXIT
 from swarmproof.records.run_directory import RunDirectory
@@ -155,4 +156,4 @@ def test_a_file_that_could_not_be_written_is_one_problem_with_its_remedy(tmp_pat
     shop.run.write_json("run.json", {"harness_problems": [problem]})
     shop.run.file("stopped.ENOSPC.observations.jsonl").touch()
     worst = shop.judge().decision.problems[0]
-    assert (worst.kind, worst.sentence, "free space" in worst.next_step) == (DAMAGED_RECORDS, problem, True)
+    assert (worst.kind, worst.sentence, "free space" in worst.next_step) == (MACHINE_FAILURE, problem, True)

@@ -32,6 +32,7 @@ from swarmproof.judge.kinds import (
     LOST_WORKER,
     NO_WORKER_LEFT,
     RETURNED_WORKER,
+    SHORTAGE,
     SURPLUS_ARRIVALS,
     UNEVEN_LOAD,
     UNFINISHED_RUN,
@@ -84,6 +85,7 @@ def assess(case: Case) -> Assessment | None:
     delivery, sizing = _delivery(case), size_load(load, case.latency, has_faults=bool(case.faults))
     # A finding has the subject of its first observation, so it has that of the lag only without other trouble.
     observations = (
+        *(Observation.from_message(GENERATOR_TROUBLE, SHORTAGE, why) for why in _shortages(case)),
         *(Observation.from_message(GENERATOR_TROUBLE, "", why) for why in _troubles(case, delivery, sizing)),
         *_lag(case.info, sizing),
         *(() if delivery.lacks_rows else _of_backlog(case, sizing)),
@@ -111,9 +113,8 @@ def _delivery(case: Case) -> _Delivery:
 
 
 def _troubles(case: Case, delivery: _Delivery, sizing: Sizing) -> Iterator[Message]:
-    """Describe each way, other than lag, in which the generator failed to send or to measure the load."""
+    """Describe each way, other than lag and shortages, in which the generator failed to send or to measure the load."""
     load = case.info.load
-    yield from _shortages(case)
     if delivery.dropped > 0 and not (delivery.drops_in_outages or delivery.lacks_rows):
         counted = (load.issued or 0) + delivery.dropped + (load.unissued or 0)
         due = plural(max(load.due or 0, counted), load.rate_counts.removesuffix("s"))
@@ -307,7 +308,7 @@ def _of_workers(load: LoadInfo, ending: Ending) -> Iterator[Observation]:
     for worker in load.returned_workers:
         yield Observation(RETURNED_WORKER, worker, f"the worker {worker} was cut off from the master for a time")
     if load.role and load.start_ns is not None and load.end_ns is None and ending.cause != TERMINATED:
-        text = "the process that controlled the load died before it could end the run: the records stop there"
+        text = "the end of the load is not recorded: its process was killed, still runs, or could not write the records"
         yield Observation(UNFINISHED_RUN, "", text)
 
 

@@ -85,6 +85,8 @@ NO_FAILOVER: Final = "no failover"
 
 #: The subject of generator trouble that distorts only times.
 LAG: Final = "event loop lag"
+#: Its subject if the machine ran out of something, such as open files.
+SHORTAGE: Final = "shortage"
 LAG_TOLERANCE: Final = "lag"
 
 #: The tolerance for load that is meant to exceed the system's capacity.

@@ -103,6 +103,20 @@ _OF_DEATHS: Final = _OF_OUTAGES | {services.RESTART, services.UNHEALTHY, load.SC
 
 KINDS: Final[dict[str, Kind]] = {
     # The kinds that cause others. Their order matters: of two equally bad findings, the earlier kind is the cause.
+    load.MACHINE_FAILURE: Kind(
+        TEST,
+        "The load generator's machine refused a file: it ran out of descriptors, or a folder could not be written",
+        effect=UNKNOWN,
+        remedy="remove that obstacle on the load generator's machine, and run again",
+        causes={
+            *kinds.NEVER_WORKED,
+            kinds.UNFINISHED_RUN,
+            DAMAGED_RECORDS,
+            kinds.COUNTS_DIFFER,
+            kinds.NOTHING_EXAMINED,
+            kinds.UNREAD_DATA,
+        },
+    ),
     kinds.UNFINISHED_RUN: Kind(
         TEST,
         "The run was killed, or is still in progress",

@@ -1,7 +1,6 @@
 """The order of event listeners, and the exceptions that they raise."""
 
 import logging
-import traceback
 from collections.abc import Callable
 from itertools import dropwhile
 from types import FrameType
@@ -15,6 +14,7 @@ from locust.exception import InterruptTaskSet, RescheduleTask, RescheduleTaskImm
 from locust.runners import Runner
 
 from swarmproof.load.locust_adapter.patches import replace, wrap
+from swarmproof.records.internal_errors import log_text
 
 Listener = Callable[..., Any]
 
@@ -89,9 +89,11 @@ def report_listener_errors(
             return False
         if (isinstance(error, ENDINGS) or not isinstance(error, Exception)) and not must_finish(hook):
             return False
-        logging.getLogger().error("Uncaught exception in event handler: \n%s", traceback.format_exc())
         log.unhandled_greenlet_exception = True
-        report(error)
+        try:
+            report(error)
+        finally:
+            logging.getLogger().error("%s", log_text(error, "Uncaught exception in event handler: "))
         return True
 
     def fire(self: EventHook, *, reverse: bool = False, **arguments: Any) -> None:

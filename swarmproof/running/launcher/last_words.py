@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import PurePath
 from typing import Final
 
+from swarmproof.core.machine_errors import failure_printed_as, remedy_in
 from swarmproof.records.loads.load import LoadError
 
 _RAISED: Final = re.compile(r"(?:\w+\.)*[A-Z]\w*(?:Error|Exception|Exit|Interrupt|Warning)(?:: .*)?")
@@ -53,7 +54,10 @@ def why_not_loaded(lines: Sequence[str], image: str = "") -> str:
             f"{where} imports {missing[1]!r}, which is not installed here; install the package that has it "
             "for the same Python as swarmproof"
         )
-    if not any(_involves_locustfile(PurePath(place[1])) for place in places):
+    is_ours = not any(_involves_locustfile(PurePath(place[1])) for place in places)
+    if failure := failure_printed_as(raised, is_ours=is_ours):
+        return f"{failure}; {remedy_in(failure)}"
+    if is_ours:
         return (
             f"swarmproof or Locust failed, outside the locustfile: {raised} ({where}); "
             "please report this, with the output of `pip freeze`"

@@ -16,6 +16,7 @@ from typing import Any, Final, cast
 
 from swarmproof.core.exit_codes import EXIT_THRESHOLD
 from swarmproof.core.fleet_key import key_environment
+from swarmproof.core.machine_errors import failure_in
 from swarmproof.core.redaction import environment_for_children
 from swarmproof.core.redaction.logs import are_logs_private
 from swarmproof.core.redaction.sent.folder import FOLDER_VARIABLE, RELAY_VARIABLE, SENT_SECRETS
@@ -41,7 +42,7 @@ from swarmproof.load.startup.launch import Launch
 from swarmproof.load.startup.plan_options import goes_to_swarmproof, pack
 from swarmproof.load.startup.script_output import MARK, ScriptOutput
 from swarmproof.load.startup.settings import BUILT_IN, DECIDED_BY_PLAN, MAIN_JOB, NOT_LOCUSTS, USER_SCRIPT
-from swarmproof.records.run.load_kinds import INTERNAL_ERROR
+from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
 from swarmproof.records.run.observations import read_observations
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run.setup_status import SetupStatus
@@ -54,7 +55,7 @@ from swarmproof.running.launcher.spare import SpareFirst, discard_spare
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.runtime.node import Node, NodeSpec
 from swarmproof.targets.runtime.own_python import own_environment, own_program
-from swarmproof.targets.runtime.process import ChildProcess
+from swarmproof.targets.runtime.process import ChildProcess, log_tail
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE, without_password
 
@@ -387,15 +388,17 @@ class LocustFleet:
             return {}
         return found
 
-    def _known_cause(self) -> str:
+    def known_cause(self) -> str:
         """Return the recorded error that made Locust exit with an error code, or ""."""
         if (self.commander.exit_code or 0) < 0:  # a signal
             return ""
         for name, error in stopped_in(self._run.path).items():
             return describe_stopped(name, error)
         with suppress(OSError):
-            return next((found.text for found in read_observations(self._run) if found.kind == INTERNAL_ERROR), "")
-        return ""
+            for found in read_observations(self._run):
+                if found.kind in (INTERNAL_ERROR, MACHINE_FAILURE):
+                    return found.text
+        return failure_in(log_tail(self.commander.log_path).splitlines())  # the log was open already
 
     def problem(self) -> str | None:
         """Return a message if Locust or a worker crashed or could not reach the targets, and otherwise None."""
@@ -407,7 +410,7 @@ class LocustFleet:
         # A locustfile may set the exit code. It is 2 when a listener raises, which the check "user code" reports.
         chosen = load.chosen_exit_code or (2 if load.user_errors else None)
         if self.commander.exit_code not in (None, *LOCUST_EXITS, EXIT_THRESHOLD, chosen) and not self._stopping:
-            return self._known_cause() or f"Locust {self.commander.describe_end()}; {self.last_words()}"
+            return self.known_cause() or f"Locust {self.commander.describe_end()}; {self.last_words()}"
         if self.lost_workers and not read_run_info(self._run).tolerates_lost_workers:
             reasons = f": {'; '.join(self._pod_losses[:_LOSSES_SHOWN])}" if self._pod_losses else ""
             who = f"the load generator's {', '.join(self.lost_workers)}"

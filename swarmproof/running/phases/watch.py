@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.units import NS_PER_S
 from swarmproof.faults.scheduling.engine import FaultProgress
 from swarmproof.judge.outages.ending import Awaited, awaited
@@ -150,7 +151,7 @@ class PhaseWatch:
         try:
             end_load_file(self._run).touch()
         except OSError as error:
-            raise HarnessFailed(f"cannot tell Locust to end the load: {error.strerror or error}") from error
+            raise HarnessFailed(cannot_write(f"the end of the load into {self._run.path}", error)) from error
 
     def _read_info(self) -> RunInfo:
         with suppress(OSError, RunDirectoryError):  # the conclusion reports it

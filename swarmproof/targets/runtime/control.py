@@ -83,7 +83,8 @@ class ControlServer:
     def _remove_files(self) -> None:
         if self._folder is not None:
             shutil.rmtree(self._folder, ignore_errors=True)
-            system.when_unused(lambda: self.path.unlink(missing_ok=True))
+            with contextlib.suppress(OSError):  # the directory has become unwritable, which its records report
+                system.when_unused(lambda: self.path.unlink(missing_ok=True))
 
     def _serve(self) -> None:
         while not self._closing:

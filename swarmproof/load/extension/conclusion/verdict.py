@@ -18,6 +18,7 @@ from swarmproof.load.extension.conclusion.locust_exit import locust_exit
 from swarmproof.load.locust_adapter.runners import forget_unhandled_exception
 from swarmproof.load.observing.script_exit import exit_status
 from swarmproof.load.own_options import is_planned, own_option
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.marks import live_marks
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.load_info import LoadInfo, process_exit_code
@@ -119,13 +120,19 @@ class Verdicts:
             self._was_due_at_begin = self._lacks_verdict = False
             return
         try:
-            update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
+            self._store_locust_exit(run)
             exit_code, self._unprinted = conclude_in_child(run, self._prepared)
         except (OSError, RunDirectoryError) as error:
             logger.error("no verdict: %s", error)
             exit_code = EXIT_HARNESS
         self._worst.add(run, exit_code)
         self._lacks_verdict = False
+
+    def _store_locust_exit(self, run: RunDirectory) -> None:
+        try:
+            update_load_info(run, LoadInfo(locust_exit=locust_exit(self._environment)))
+        except OSError as error:  # this rules out a pass, but the check still has a result to print
+            internal_errors.add_and_log(error)
 
     def print_report(self) -> None:
         """Print the report of the last concluded test, unless that has been done."""

@@ -19,8 +19,7 @@ from swarmproof.load.locust_adapter.listeners import after_listeners, prepend_li
 from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import STOPPING, WAITING, set_state, state_of
 from swarmproof.records.internal_errors import InternalError, internal_errors
-from swarmproof.records.run.load_kinds import INTERNAL_ERROR
-from swarmproof.records.run.observations import Observation, append_observation
+from swarmproof.records.run.observations import append_observation
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.tracking.greenlet_state import greenlet_state
 
@@ -111,7 +110,7 @@ class ErrorReports:
                 continue
             if self._run is not None:
                 with suppress(OSError):  # the exit code still shows it
-                    append_observation(self._run, Observation(INTERNAL_ERROR, error.line, error.text))
+                    append_observation(self._run, error.observation())
             if self._is_testing:  # even if the error has kept the test from getting a directory
                 self._loop.run_callback_threadsafe(self._end_load)
 

@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.observing.background_errors import background_errors
 from swarmproof.load.observing.pending_checks import PendingChecks
 from swarmproof.load.observing.script_exit import script_exit
+from swarmproof.records.internal_errors import internal_errors
 from swarmproof.targets.runtime.ending import handling
 lazy from swarmproof.load.extension.conclusion.summary import print_summary
 
@@ -68,7 +69,7 @@ class Shutdown:
                 pending_checks.report()
             if not conclusion.wait() and is_recording and conclusion.is_needed:
                 assert records.run is not None
-                records.finish(is_last=True)
+                self._finish_records()
                 conclusion.conclude(records.run, records.store)
             if records.run is not None:
                 conclusion.fail_without_verdict(records.run, records.recorded)
@@ -87,13 +88,20 @@ class Shutdown:
         signals = (signal.SIGINT, signal.SIGTERM) if records.writes_exports else ()
         with contextlib.suppress(KeyboardInterrupt), handling(signals, signal.default_int_handler):
             if not self._is_cancelled:
-                records.finish(is_last=True)  # the workers' last reports came after test_stop
+                self._finish_records()  # the workers' last reports came after test_stop
                 if records.run is not None:
                     self._conclusion.list_records(records.run)
                 self._print_result(prints_summary=prints_summary)
                 records.export()
         self._conclusion.verdicts.print_report()  # if a signal came before it was printed
         records.warn_of_missing_exports()
+
+    def _finish_records(self) -> None:
+        """A record that cannot be written rules out a pass, but the result is still printed."""
+        try:
+            self._records.finish(is_last=True)
+        except OSError as error:
+            internal_errors.add_and_log(error)
 
     def _print_result(self, *, prints_summary: bool) -> None:
         records = self._records

@@ -213,7 +213,7 @@ def test_workers_end_by_themselves_when_their_master_is_killed(fleet: Fleet) -> 
     fleet.assert_is_complete()
     verdict = judge(fleet.run)
     assert verdict.verdict == "unknown"
-    assert "died before it could end the run" in verdict.check("generator").reason
+    assert "the end of the load is not recorded" in verdict.check("generator").reason
 
 
 @contextmanager
