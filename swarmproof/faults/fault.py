@@ -9,6 +9,7 @@ import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, fields
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from swarmproof.faults.options import Option
@@ -24,6 +25,7 @@ from swarmproof.targets.disks import Names
 from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.kv_client import KvUnavailable
 from swarmproof.targets.network.links import CLIENTS, PEERS, Network
+from swarmproof.targets.originals import NotKept
 from swarmproof.targets.stores import systems
 lazy from swarmproof.faults.kinds.commands import Commands
 
@@ -102,6 +104,8 @@ class Injection:
     is_held: bool = field(default=False, init=False)
     #: For its record, from `before_injection` on.
     deploy: Deploy | None = field(default=None, init=False)
+    # Records and prints where the copy of a data folder is.
+    on_kept: Callable[[Path, Path], None] = field(default=lambda folder, copy: None, init=False)
 
     @property
     def selector(self) -> str:
@@ -318,6 +322,15 @@ def disk_of(victim: Member) -> Disk:
     if victim.disk is None:
         raise NoEffect(f"the data of {victim.name} is not on a virtual disk")
     return victim.disk
+
+
+def keep_originals(injection: Injection, victims: Sequence[Member]) -> None:
+    """Copy their data folders, unless the run has created them. Call it before any damage. Errors: NoEffect."""
+    for originals in filter(None, (victim.originals for victim in victims)):
+        try:
+            injection.on_kept(originals.folder, originals.keep())
+        except NotKept as error:
+            raise NoEffect(str(error)) from error
 
 
 def has_caught_up(injection: Injection, victim: Member, within_s: float) -> bool:

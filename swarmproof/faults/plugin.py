@@ -16,6 +16,7 @@ from swarmproof.faults.recipes import Recipe
 from swarmproof.records.run.fault_traits import FaultWording, read_declared
 from swarmproof.targets.base import Member
 from swarmproof.targets.runtime.node import State
+from swarmproof.targets.stores.systems import DATA
 
 
 class Fault:
@@ -28,6 +29,7 @@ class Fault:
     #: One line for `swarmproof faults`.
     summary: ClassVar[str] = ""
     #: The capabilities that a system must have (`System.capabilities`). Plans for other systems are refused.
+    #: With "data", a data folder that the run did not create is copied before `inject`.
     requires: ClassVar[Sequence[str]] = ()
     #: Its options. Each becomes a key of `[[fault]]` and a `name=value` word of `--fault`.
     accepts: ClassVar[Sequence[Option[object]]] = ()
@@ -98,6 +100,8 @@ class _Adapter(full.Fault):
         self.heal_word = "restart" if fault.is_deadly else "for"
 
     def inject(self, injection: Injection) -> None:
+        if DATA in self.requires:
+            full.keep_originals(injection, injection.nodes)
         injection.has_begun = True
         if self.is_deadly:
             injection.may_exit.update(injection.nodes)

@@ -38,6 +38,8 @@ JUNIT_XML = "junit.xml"
 #: The plan of a run that has no other file of it: a step of a search, the main job, or a dict of `run_plan`.
 PLAN_TOML = "plan.toml"
 CONTROL_SOCKET = "control.sock"
+#: Begins the name of a folder in `nodes/NAME/` that has the user's data as it was before a fault.
+ORIGINALS_PREFIX = "swarmproof-originals-"
 
 #: The name under the root that always points at the newest run.
 LATEST = "latest"
@@ -101,6 +103,11 @@ class RunDirectory:
     @property
     def nodes_dir(self) -> Path:
         return self.path / "nodes"
+
+    @property
+    def originals(self) -> list[Path]:
+        """The folders that may have the only undamaged copy of the user's data. Nothing may remove or publish them."""
+        return sorted(self.nodes_dir.glob(f"*/{ORIGINALS_PREFIX}*"))
 
     def file(self, name: str) -> Path:
         return self.path / name

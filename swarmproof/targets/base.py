@@ -16,6 +16,7 @@ from swarmproof.targets.fuse.disk import Disk
 from swarmproof.targets.network.links import Network
 from swarmproof.targets.network.outside import Reachability
 from swarmproof.targets.network.packets import PacketNetwork
+from swarmproof.targets.originals import Originals
 from swarmproof.targets.references import Referable
 from swarmproof.targets.rollouts import Rollout, Site, Version
 from swarmproof.targets.runtime.agent.node import AgentNode
@@ -90,6 +91,8 @@ class Member(ABC):
     #: The virtual disk that holds its data, if a fault needs one, and that disk's mode: "journal" or "strict".
     disk: Disk | None = None
     disk_names: Names | None = None
+    #: Set if the run did not create its data folder. A fault must keep them before it damages anything there.
+    originals: Originals | None = None
     #: Whether it works again after a disk error without being restarted.
     survives_disk_errors: ClassVar[bool] = True
     #: A glob for its log files within `data`. `log-truncate` and `bit-flip` damage the one that was written last.

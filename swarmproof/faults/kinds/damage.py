@@ -1,7 +1,8 @@
 """Damages a stopped node's most recently written log (`Member.logs`), ignoring the zeros of preallocation.
 
 Stores do not promise to survive the loss of acknowledged data, so the victim is a follower, whose writes the others
-have. A node that detects the damage must refuse to run; healing then restores its log.
+have. A node that detects the damage must refuse to run; healing then restores its log. One that goes on
+keeps what it has made of the damage.
 """
 
 import os
@@ -13,17 +14,18 @@ from typing import ClassVar, Final
 
 from swarmproof.core.redaction.logs import quote_output
 from swarmproof.core.stack_traces import SEARCHED_LINES, ending
-from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, signal_to
+from swarmproof.faults.fault import Fault, Injection, NoEffect, has_caught_up, keep_originals, signal_to
 from swarmproof.faults.kinds.open_files import OpenFiles, describe_files, files_of
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import BROKEN_DISK, Recipe
 from swarmproof.records.periods import show_s
 from swarmproof.targets.base import Member
+from swarmproof.targets.originals import NotKept
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.process import KILL_WITHIN_S, State
 from swarmproof.targets.stores.systems import DATA
 
-SAVED_SUFFIX: Final = ".before-damage"
+_SAVED_FOLDER: Final = "before-damage"
 MAX_CUT_BYTES: Final = 1 << 40
 # Enough to reach into the last record, not more: it may hold a single entry of some bytes.
 DEFAULT_CUT_BYTES: Final = 7
@@ -56,6 +58,14 @@ class _Damage(Fault):
     effect_within_s = 30.0
     heal_word = "restart"
 
+    def before_injection(self, injection: Injection) -> None:
+        """Do not even kill a node whose data there is no room to keep."""
+        for originals in filter(None, (member.originals for member in injection.members)):
+            try:
+                originals.check()
+            except NotKept as error:
+                raise NoEffect(str(error)) from error
+
     def inject(self, injection: Injection) -> None:
         for member in injection.choice.members:
             files = files_of(member, injection)
@@ -63,6 +73,8 @@ class _Damage(Fault):
             if not member.process.wait_for_exit(KILL_WITHIN_S):
                 raise NoEffect(f"{member.name} did not exit")
             path = last_written(member, files)
+            keep_originals(injection, [member])  # now that nothing writes to them
+            _saved(member, path).parent.mkdir(mode=0o700, exist_ok=True)
             shutil.copy2(path, _saved(member, path))
             injection.memory[f"{member.name} log"] = path
             damage = self._damage(injection, path)
@@ -103,7 +115,7 @@ class _Damage(Fault):
         finally:
             process.expect_end(False)
             process.on_death = on_death
-            _saved(member, path).unlink(missing_ok=True)
+            shutil.rmtree(_saved(member, path).parent, ignore_errors=True)
 
     def _damage(self, injection: Injection, path: Path) -> str | None:
         raise NotImplementedError
@@ -162,10 +174,18 @@ def last_written(member: Member, files: OpenFiles | None = None) -> Path:
     data = member.data
     found = [path for path in data.glob(member.logs) if path.is_file()] if data is not None else []
     found = [path for path in found if path.stat().st_size > 0 and path.resolve() not in files.output]
+    found = [path for path in found if _is_data(member, path.resolve())]
     written = [(path.resolve() in files.inside, path.stat().st_mtime_ns, path) for path in found]
     if not written:
         raise NoEffect(f"{member.name} has no log in {data}{describe_files(member, files)}")
     return max(written)[-1]
+
+
+def _is_data(member: Member, path: Path) -> bool:
+    """A link may lead out of the data folder, to a file of which no copy is kept."""
+    if member.data is None or not path.is_relative_to(member.data.resolve()):
+        return False
+    return member.originals is None or not member.originals.is_of_a_run(path)
 
 
 def end_of_content(path: Path) -> int:
@@ -184,7 +204,7 @@ def end_of_content(path: Path) -> int:
 
 def _saved(member: Member, path: Path) -> Path:
     """Not among its data: the node must not find a file that it does not know."""
-    return member.process.directory / (path.name + SAVED_SUFFIX)
+    return member.process.directory / _SAVED_FOLDER / path.name
 
 
 def _put_back(member: Member, path: Path) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from swarmproof.faults.fault import Injection, NoEffect, disk_of, names_of, not_running
+from swarmproof.faults.fault import Injection, NoEffect, disk_of, keep_originals, names_of, not_running
 from swarmproof.faults.kinds.open_files import OpenFiles, describe_files, files_of, has_changed
 from swarmproof.faults.kinds.processes import EndsTheProcess
 from swarmproof.faults.options import Option, read_yes
@@ -85,6 +85,7 @@ class Power(EndsTheProcess):
     def inject(self, injection: Injection) -> None:
         members = injection.choice.members
         disks = [disk_of(member) for member in members]
+        keep_originals(injection, members)
         files = _files(injection)
         before = [disk.counts().slowed for disk in disks]  # another fault may have slowed some, too
         for disk in disks:

@@ -10,7 +10,16 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from swarmproof.core.redaction.logs import quote_output
-from swarmproof.faults.fault import Fault, Injection, NoEffect, disk_of, has_caught_up, names_of, not_running
+from swarmproof.faults.fault import (
+    Fault,
+    Injection,
+    NoEffect,
+    disk_of,
+    has_caught_up,
+    keep_originals,
+    names_of,
+    not_running,
+)
 from swarmproof.faults.kinds.open_files import describe_files, files_of
 from swarmproof.faults.options import Option
 from swarmproof.faults.recipes import BROKEN_DISK, Recipe
@@ -86,6 +95,7 @@ class _Refusing(_OnDisk):
     switch: ClassVar[Callable[[Disk, bool], None]]
 
     def inject(self, injection: Injection) -> None:
+        keep_originals(injection, injection.members)  # a program that rewrites a file loses it if a write fails
         for member in injection.choice.members:
             if member.process.pid is None:
                 raise NoEffect(not_running(member))

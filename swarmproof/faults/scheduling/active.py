@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 from swarmproof.faults.catalogue import CATALOGUE
@@ -19,7 +20,7 @@ from swarmproof.faults.kinds.sources import FROM
 from swarmproof.faults.scheduling.probe import Probe
 from swarmproof.faults.scheduling.triggers import await_commits, hides_commits
 from swarmproof.records.periods import show_s
-from swarmproof.records.run.faults import FaultRecord
+from swarmproof.records.run.faults import FaultRecord, describe_originals
 from swarmproof.targets.base import Member
 from swarmproof.targets.cluster import ClusterMember, ClusterTarget
 from swarmproof.targets.leader_watch import ClusterWatch
@@ -70,7 +71,7 @@ class ActiveFault:
         self._say = say
         self._lock = threading.Lock()
         self._heal_now = injection.healing
-        injection.report = self._report
+        injection.report, injection.on_kept = self._report, self._on_kept
         self._healed = threading.Event()
         #: For a problem whose cause the supervisor prints, what to print in its place.
         self._in_brief: dict[str, str] = {}
@@ -360,6 +361,12 @@ class ActiveFault:
         with self._lock:
             self._add_observed(f"; {event}")
         self._say(event)
+
+    def _on_kept(self, folder: Path, copy: Path) -> None:
+        with self._lock:
+            self.record.originals[str(folder)] = str(copy)
+        self._say(describe_originals(str(folder), str(copy)))
+        self._write()
 
     def _add_observed(self, text: str) -> None:
         self.record.observed += text

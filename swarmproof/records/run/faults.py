@@ -45,7 +45,15 @@ DELIVERED: Final = "delivered"
 #: Another: by how much it was to multiply the load.
 SPIKE_FACTOR: Final = "factor"
 #: The fields that a line has only if they are set.
-_OPTIONAL: Final = ("deploy", "is_scheduled_load", "declared_traits", "declared_wording", "heal_began_ns", "is_mark")
+_OPTIONAL: Final = (
+    "deploy",
+    "is_scheduled_load",
+    "declared_traits",
+    "declared_wording",
+    "heal_began_ns",
+    "is_mark",
+    "originals",
+)
 
 
 class FaultTimes(JsonRecord):
@@ -122,6 +130,8 @@ class FaultRecord:
     heal_began_ns: int | None = None
     #: Somebody else caused it. Its `healed_ns` is recorded in advance; see `records.marks`.
     is_mark: bool = False
+    #: For each data folder that the run did not create and that it may have damaged, the path of an earlier copy.
+    originals: dict[str, str] = field(default_factory=dict)
 
     @property
     def traits(self) -> FaultTraits:
@@ -237,6 +247,10 @@ class InjectedStatus(NamedTuple):
         return end_ns >= self.from_ns and (self.to_ns is None or call_ns <= self.to_ns)
 
 
+def describe_originals(folder: str, copy: str) -> str:
+    return f"{folder} may be damaged by a fault; its original files are kept in {copy}"
+
+
 def are_all_spikes(faults: Collection[FaultRecord]) -> bool:
     """Whether there are faults, and each is a spike, injected or scheduled."""
     return bool(faults) and all(fault.traits.is_spike for fault in faults)
@@ -291,7 +305,7 @@ def _record_in(line: str) -> FaultRecord | None:
         return None
     texts = (record.kind, record.target, record.chosen, record.why, record.observed, record.error, record.how)
     times = (record.id, record.requested_ns, record.effect_ns, record.healed_ns)
-    tables = (record.before, record.after, record.figures)
+    tables = (record.before, record.after, record.figures, record.originals)
     flags = (record.took_effect, record.was_checked, record.is_deadly, record.ended_early, record.only_slows)
     lists = (record.not_recovered, record.chosen_names, record.toxic_names)
     numbers = (record.elapsed_s, *(record.figures.values() if isinstance(record.figures, dict) else ()))

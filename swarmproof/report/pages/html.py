@@ -55,6 +55,7 @@ from swarmproof.report.wording import operation_line, operation_times
 _COLOURS = {"valid": "valid", "invalid": "invalid", "unknown": "unknown", "missed": "unknown"}
 #: The titles of the remarks on the first screen. The other kinds are caveats, or have a section below.
 _REMARKS = {
+    "originals": "Original files",
     "problem": "Another problem",
     "exit": "Exit code",
     "leftover": "Left behind",

@@ -7,6 +7,7 @@ from typing import Final
 
 from swarmproof.judge.answers import Value
 from swarmproof.judge.kinds.spelling import QUOTED
+from swarmproof.records.run_directory import ORIGINALS_PREFIX
 from swarmproof.report.causes.split import split_text
 from swarmproof.report.contents import Contents
 from swarmproof.report.summary import Summary
@@ -22,8 +23,10 @@ WIDTH: Final = 150
 LABEL_WIDTH: Final = 10
 #: Only a clause that quotes a reply or a message is longer.
 _CLAUSE_CHARS: Final = 380
-#: A command of ours, or an option with a quoted value.
-_TO_COPY: Final = re.compile(rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}")
+#: A command of ours, an option with a quoted value, or the path of kept originals.
+_TO_COPY: Final = re.compile(
+    rf"`(?:swarmproof|locust|python) [^`]*`|--[a-z-]+ {QUOTED}|(?<= )\S*/{ORIGINALS_PREFIX}\S+"
+)
 
 _STYLES: Final = {Value.NO: "red", Value.UNKNOWN: "yellow"}
 

@@ -40,7 +40,7 @@ from swarmproof.report.topics.deploys import deploy_lines
 from swarmproof.report.topics.ledgers import ledger_lines
 from swarmproof.report.topics.load_account import account_lines
 from swarmproof.report.topics.metrics import metric_lines
-from swarmproof.report.topics.remarks import bad_redirects, other_pages
+from swarmproof.report.topics.remarks import bad_redirects, kept_originals, other_pages
 from swarmproof.report.topics.table import console_table
 from swarmproof.report.wording import encodable, fault_summary
 
@@ -120,6 +120,7 @@ def detail_lines(contents: Contents, *, with_races: bool = True) -> list[Line]:
     lines += [("", labelled("redirect", text)) for text in (*bad_redirects(contents), other_pages(contents)) if text]
     lines += [("", labelled("slow", example_text(example, contents.run))) for example in shown_examples(contents)]
     lines += [line for fault in contents.faults for line in _fault(contents, fault)]
+    lines += [("yellow", labelled("originals", text)) for text in kept_originals(contents)]
     lines += outage_lines({name: spread.to_json() for name, spread in contents.info.recovery.items()})
     lines += [("", labelled("breaker", text)) for text in breaker_lines(contents.breakers, contents.start_ns)]
     lines += [("", labelled("ledger", text)) for text in ledger_lines(contents.stored)]

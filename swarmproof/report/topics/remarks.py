@@ -13,6 +13,7 @@ from swarmproof.judge.checks.performance.redirect_signs import redirects_without
 from swarmproof.judge.kinds import FAILED_REQUESTS, UNREACHED_PAGE
 from swarmproof.judge.questions import INVALID, NOT_CLAIMED, NOTED
 from swarmproof.judge.verdict import NO_WRITE_CHECKED
+from swarmproof.records.run.faults import describe_originals
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.service.redirect_counts import StepEnd
 from swarmproof.records.service.routes import shown_page
@@ -53,6 +54,7 @@ def remarks_of(contents: Contents, result: Result, untold: Sequence[Finding] = (
     texts = {
         "problem": _by_kind([finding for finding in untold if finding.effect != NOTED]),
         "exit": [result.exit_note],
+        "originals": kept_originals(contents),
         "leftover": [_left_behind(contents)],
         "example": [_example(contents, problems)],
         "reply": [_reply_before_exception(contents)] if is_script_blamed else [],
@@ -80,6 +82,11 @@ def _by_kind(findings: Sequence[Finding]) -> list[str]:
         "; ".join(sentences[:_ALIKE]) + and_more(len(sentences) - _ALIKE, before="; ", after=" like these (--details)")
         for sentences in kinds.values()
     ]
+
+
+def kept_originals(contents: Contents) -> list[str]:
+    copies = {folder: copy for fault in contents.faults for folder, copy in fault.originals.items()}
+    return [describe_originals(folder, copy) for folder, copy in copies.items()]
 
 
 def _left_behind(contents: Contents) -> str:

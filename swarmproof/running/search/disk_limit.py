@@ -6,7 +6,7 @@ import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON
+from swarmproof.records.run_directory import COUNTEREXAMPLE_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.records.storage.replacing import EARLIER, set_aside
 from swarmproof.running.search.trial import Trial, worst_of
 
@@ -24,6 +24,7 @@ class DiskLimit:
         """The nodes' data goes first, then whole runs: valid ones, older ones. The worst run always stays.
 
         The verdict of a removed run is kept in `earlier/` beside it.
+        A run with the originals of damaged data is never removed.
         """
         for trial in trials:
             if trial.directory not in self._sizes:
@@ -43,10 +44,14 @@ class DiskLimit:
 
     def _removable(self, trials: Sequence[Trial]) -> Iterator[tuple[Path, Path]]:
         runs = [trial.directory for trial in sorted(trials, key=lambda one: one.severity) if trial.directory.is_dir()]
+        originals = {run: RunDirectory(run).originals for run in runs}
         for run in runs:
-            yield from ((run, path) for path in run.glob("nodes/*/*") if path.is_dir() and not _is_elsewhere(path))
+            folders = (path for path in run.glob("nodes/*/*") if path.is_dir() and path not in originals[run])
+            yield from ((run, path) for path in folders if not _is_elsewhere(path))
         if worst := worst_of(trials):
-            yield from ((run, run) for run in runs if run != worst.directory and not _has_mount(run))
+            yield from (
+                (run, run) for run in runs if run != worst.directory and not (originals[run] or _has_mount(run))
+            )
 
 
 def _is_elsewhere(path: Path) -> bool:

@@ -46,7 +46,7 @@ class CommandTable(DataTable):
     ready_within: Duration = 30.0
     """Timeout of the readiness probe. Unless it is set, a restart under a load without a run time may take 120 s."""
     data: PathText | None = None
-    """An existing data folder, relative to `cwd`. Disk faults need this key or `{data}`."""
+    """An existing data folder, relative to `cwd`. Disk faults need this key or `{data}`, and first copy it."""
     instances: int | None = Field(None, ge=1, le=64)
     """Run this many copies, named `NAME1`, `NAME2` and so on, each with its own `{port}` and `{data}`."""
     before: Commands = Field([])

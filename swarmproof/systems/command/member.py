@@ -17,6 +17,7 @@ from swarmproof.systems.command.readiness import (
 )
 from swarmproof.targets.base import LOOPBACK, Context, Member
 from swarmproof.targets.disks import check_disk
+from swarmproof.targets.originals import Originals
 from swarmproof.targets.runtime.errors import TargetNotStarted
 from swarmproof.targets.runtime.node import FailedProbe
 from swarmproof.targets.runtime.process import describe_ending
@@ -64,6 +65,8 @@ class CommandMember(Member):
         self._ready = ready
         self._ready_within_s, self._load_can_wait = ready_within_s, around.load_can_wait
         self.process = around.member_node(name, command, env=env, cwd=cwd)
+        if data is not None and not data.resolve().is_relative_to(around.nodes_dir.resolve()):
+            self.originals = Originals(data, around.nodes_dir / name)
 
     @property
     def data(self) -> Path | None:

@@ -147,6 +147,8 @@ class CommandTarget(Target):
         try:
             super().stop()
         finally:
+            for originals in filter(None, (member.originals for member in self._members)):
+                originals.discard_if_unused()
             for one in self._instances:
                 if one.files:
                     self.around.guard.remove(one.files)
@@ -181,6 +183,9 @@ class CommandTarget(Target):
                 link = LinkPlan(link_name(CLIENTS, one.name), one.client_port, one.port, upstream_host=one.host)
                 self._link_control.open(LOOPBACK, [link])
         put_on_disks(self._members, around.disk, around.guard)
+        for member in self._members:
+            if member.originals is not None and member.disk is not None:
+                member.originals.prepare()
         give_clocks(self._members, around.clock, around.guard)
 
     def _start_members(self) -> None:
