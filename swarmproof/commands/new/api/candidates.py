@@ -53,6 +53,8 @@ class Candidate:
     update_skipped: Skip | None = None
     #: The reasons for caution that `--include` has set aside.
     overruled: list[Skip] = field(default_factory=list)
+    #: Whether `--include` names it.
+    is_included: bool = False
     #: Its objects cannot be removed, but another resource needs one.
     only_parent: bool = False
     #: The methods and described paths of the operations that it accounts for.
@@ -115,6 +117,7 @@ def find_candidates(
     needed = _needed_by(included, by_noun, skip) | _lasting_parents(drafts, by_noun, skip)
     tried = 0
     for draft in drafts:
+        draft.candidate.is_included = draft in included
         draft.decide(skip, is_included=draft in included, is_needed=draft in needed, is_late=tried >= MAX_TRIED)
         tried += not draft.candidate.skipped
     return [draft.candidate for draft in drafts]

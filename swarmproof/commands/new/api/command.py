@@ -17,6 +17,7 @@ from swarmproof.commands.new.api.application import Application
 from swarmproof.commands.new.api.candidates import Candidate, find_candidates, other_writes
 from swarmproof.commands.new.api.description import Description
 from swarmproof.commands.new.api.discovery import Discovery
+from swarmproof.commands.new.api.originals import Originals, Replacing
 from swarmproof.commands.new.api.overlap import overlap_failure
 from swarmproof.commands.new.api.pacing import Measured, pace_for
 from swarmproof.commands.new.api.recipe import Refused
@@ -100,9 +101,10 @@ class _Command:
             session = OwnSession(application.origin, self._login)
             _find_prefix(description, application, tried, session, has_login=bool(self._login.headers))
             self._get_consent(tried, session)
-            discovery = Discovery(description, candidates, session)
-            measured = self._discover(discovery, tried, session)
-        self._write(discovery, session, measured)
+            originals = Originals(session, self._options.folder, self._login, self._say)
+            discovery = Discovery(description, candidates, session, originals)
+            measured = self._discover(discovery, tried, session, originals)
+        self._write(discovery, session, measured, is_harmless=not originals.has_losses)
 
     def _say(self, *lines: str) -> None:
         _show_progress("")
@@ -136,7 +138,9 @@ class _Command:
             _ask(session.origin)
         session.may_write = True
 
-    def _discover(self, discovery: Discovery, tried: Sequence[Candidate], session: OwnSession) -> Measured:
+    def _discover(
+        self, discovery: Discovery, tried: Sequence[Candidate], session: OwnSession, originals: Originals
+    ) -> Measured:
         with session.interrupts_between_objects():
             try:
                 for number, candidate in enumerate(tried, 1):
@@ -147,7 +151,9 @@ class _Command:
                         self._say(*output.proved_lines(found, is_brief=len(tried) > output.FEW))
                 failure = overlap_failure(discovery, session)
             finally:
+                originals.restore()
                 self._leftovers += _clean_up(session, has_data_folder="{data}" in (self._options.command or ""))
+                self._leftovers += originals.close()
                 _show_progress("")
         proved = discovery.proved
         refusals = [found.failure for found in discovery.results.values() if isinstance(found.failure, Refused)]
@@ -157,7 +163,7 @@ class _Command:
         request_s, requests = statistics.fmean(session.times_s or [0]), sum(found.proof.requests for found in proved)
         return Measured(len(proved), request_s, requests, self._application.start_s, failure)
 
-    def _write(self, discovery: Discovery, session: OwnSession, measured: Measured) -> None:
+    def _write(self, discovery: Discovery, session: OwnSession, measured: Measured, *, is_harmless: bool) -> None:
         folder, login, target = self._options.folder, self._login, self._application.target
         results, pace = list(discovery.results.values()), pace_for(measured, has_fault=bool(target))
         script, file = Locustfile(results, [*self._skips, *self._others], login), folder / USUAL_LOCUSTFILE
@@ -187,6 +193,12 @@ class _Command:
             self._say(f"{folder / _PLAN}: {what} and checks the result")
         self._show_variables()
         plan = system.quote(str(folder / _PLAN))
+        if not is_harmless:
+            raise NewFilesError(
+                "a create has replaced existing data, which could not be restored; see the lines `replaced`"
+            )
+        if not measured.resources and all(isinstance(found.failure, Replacing) for found in results):
+            raise NewFilesError("no resource could be proved, because each create replaces an object")
         if not measured.resources:
             raise NewFilesError(
                 f"no resource could be proved; correct and uncomment one in {file}, then: swarmproof try {plan}"
@@ -284,8 +296,6 @@ def _ask(origin: str) -> None:
 
 def _clean_up(session: OwnSession, *, has_data_folder: bool) -> Iterator[str]:
     prefix, leftovers = session.prefix, session.clean_up()
-    for path in session.shared:
-        yield f"warning: {prefix}{path} already had an object, which a create may have overwritten"
     bodies = defaultdict(list)
     for sent in session.unidentified:
         bodies[f"{sent.method} {prefix}{sent.path}"].append(sent.body)

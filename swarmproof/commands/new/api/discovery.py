@@ -14,6 +14,7 @@ from swarmproof.commands.new.api.fixed_values import check_fixed_values, listed_
 from swarmproof.commands.new.api.identifiers import Made, described_ids, edit_paths, has_twin, id_guesses
 from swarmproof.commands.new.api.inventory import Needs, OwnObject, State
 from swarmproof.commands.new.api.operations import Declared
+from swarmproof.commands.new.api.originals import Originals, Replacing
 from swarmproof.commands.new.api.recipe import Found, Recipe, Refused, with_member
 from swarmproof.commands.new.api.refusals import noun
 from swarmproof.commands.new.api.session import EARLIER_REMAINS, OwnApi, OwnSession, may_have_created
@@ -65,9 +66,11 @@ class _OnlyObject(Objects):
 class Discovery:
     """`results` is in an order in which each resource follows those that it needs."""
 
-    def __init__(self, description: Description, candidates: Sequence[Candidate], session: OwnSession) -> None:
+    def __init__(
+        self, description: Description, candidates: Sequence[Candidate], session: OwnSession, originals: Originals
+    ) -> None:
         self.results: dict[Candidate, Found] = {}
-        self._description, self._session = description, session
+        self._description, self._session, self._originals = description, session, originals
         #: The resources that are being examined, each with what is known so far.
         self._drafts: dict[Candidate, Recipe] = {}
         #: Of each resource, the parent of all its children and references.
@@ -92,6 +95,9 @@ class Discovery:
                 self.results[candidate] = Found(self._updates(self._drafts[candidate]).described(), error)
             finally:
                 del self._drafts[candidate]
+                self._originals.restore()
+            if self._originals.is_replacing(candidate):  # whatever else was proved, a load would do that again
+                self.results[candidate] = Found(self.results[candidate].recipe, Replacing())
         return self.results[candidate]
 
     def same_objects(self, candidate: Candidate) -> Candidate | None:
@@ -132,7 +138,7 @@ class Discovery:
         attempt = self._find_create(candidate)
         recipe, made = self._find_id(attempt)
         self._drafts[candidate] = recipe
-        self._check_is_new(recipe, made, attempt.list_before)
+        self._check_is_new(recipe, made)
         if not self._is_removable(candidate):
             self._shared[candidate] = made
             if candidate.only_parent:
@@ -163,16 +169,18 @@ class Discovery:
         self._prove_list(found)
         return found
 
-    def _check_is_new(self, recipe: Recipe, made: Made, list_before: Exchange | None) -> None:
+    def _check_is_new(self, recipe: Recipe, made: Made) -> None:
         """Raise Unusable if the first create has replaced somebody's object, which must not be deleted as well."""
-        own_id, rows = made.values[recipe.candidate.names[-1]], listed_rows(list_before) if list_before else None
+        own_id = made.values[recipe.candidate.names[-1]]
         if recipe.candidate.parent or texts_in(own_id):
             return
-        ids = [row_id(recipe.routes, row) for row in rows or ()]
-        if str(own_id) in map(str, ids):
+        saved = self._originals.saved[recipe.candidate]
+        rows = {row_id(recipe.routes, row): row for row in saved.rows or ()}
+        if same := [row for theirs, row in rows.items() if str(theirs) == str(own_id)]:
+            saved.rows_by_path[made.read.path] = same[0]
             self._session.disown(made.own)
-            raise Refused("its create has changed an object that existed before", made.create)
-        is_new = made.create.status == HTTPStatus.CREATED or (rows is not None and None not in ids)
+            raise Replacing
+        is_new = made.create.status == HTTPStatus.CREATED or (saved.is_whole and None not in rows)
         if not is_new and recipe.delete:  # only a second object can show it
             with self._session.allowing_second():
                 self._shared[recipe.candidate] = self._make(recipe)
@@ -264,6 +272,8 @@ class Discovery:
         before = self._read_list(candidate, values)[0] if is_first else None
         if objects.routes.chosen:
             values[objects.routes.chosen] = token()
+        if before is not None:
+            self._originals.save(recipe, values, before)
         body = with_references(recipe.body, {reference: self._value_of(reference) for reference in recipe.references})
         return _Attempt(recipe, values, objects.send(recipe.create.request(values, fill(body, values))), before)
 
@@ -306,6 +316,7 @@ class Discovery:
             check_fixed_values(candidate, builder.fixed, read_list)
             self._check_may_create(recipe)
             reply = (attempt := self._create(recipe, is_first=True)).reply
+            self._originals.compare(recipe, reply, partial(self._read_list, candidate))
             if reply.ok:
                 return attempt
             if reply.status:

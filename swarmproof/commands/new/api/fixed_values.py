@@ -40,7 +40,7 @@ def check_fixed_values(
             continue
         elif holders:
             why = "one object has it"
-        elif rows and (may_have_pages or len(shown) < len(rows) or _has_more(listing.document, len(rows))):
+        elif rows and (may_have_pages or len(shown) < len(rows) or has_more(listing.document, len(rows))):
             why = f"GET {listing.path} may not show every {name}"
         else:
             continue
@@ -60,7 +60,7 @@ def _values_named(row: Any, name: str) -> Iterator[str]:
             yield str(value).lower()
 
 
-def _has_more(document: Any, rows: int) -> bool:
+def has_more(document: Any, rows: int) -> bool:
     """Whatever an envelope has besides its rows and their number may lead to another page."""
     others = [] if isinstance(document, list) else [pair for pair in leaves(document) if not isinstance(pair[1], list)]
     return any(value and not (value == rows and _COUNTS & set(words(path))) for path, value in others)

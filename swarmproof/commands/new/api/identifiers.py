@@ -53,6 +53,12 @@ def id_guesses(candidate: Candidate, create: Exchange, listed_row: Callable[[], 
     yield from _guesses(candidate, Origin.LIST, _id_members(candidate, listed_row(), create.sent))
 
 
+def row_guesses(candidate: Candidate, row: Any) -> Iterator[dict[str, str]]:
+    """Yield the members of a list's row that may fill the placeholders of its object's path, the likeliest first."""
+    for sources in _guesses(candidate, Origin.LIST, _id_members(candidate, row, row)):
+        yield {name: IdSource.parse(source).name for name, source in sources.items()}
+
+
 def described_ids(description: Description, candidate: Candidate) -> dict[str, str]:
     """Return the likeliest value for `id=` as long as no create has succeeded."""
 

@@ -70,6 +70,8 @@ class Declared:
     has_query: bool = False
     #: The unresolved schema of its response.
     result: Any = field(default=None, repr=False)
+    #: The statuses of its described responses.
+    statuses: tuple[str, ...] = ()
 
 
 def parameters_of(description: Description, operation: Operation, *places: str) -> list[Node]:
@@ -132,6 +134,7 @@ class OperationReader:
             missing=tuple(missing),
             has_query=has_query,
             result=next(map(offered.get, readable), None),
+            statuses=tuple(code for code, _ in members(operation.node.get("responses"))),
         )
 
     def with_body(self, operation: Operation, path: str, like: Node | None = None) -> list[Declared]:

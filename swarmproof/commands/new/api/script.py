@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from swarmproof.commands.new.api.bodies import Reference
 from swarmproof.commands.new.api.candidates import Candidate
+from swarmproof.commands.new.api.originals import Replacing
 from swarmproof.commands.new.api.output import remedies
 from swarmproof.commands.new.api.pacing import RESTART_AFTER_S, Pace
 from swarmproof.commands.new.api.recipe import Found, Refused
@@ -134,7 +135,10 @@ class Locustfile:
         return f"## {_escaped(self._login.shown(text))}\n"
 
     def _remarks(self, found: Found) -> Iterator[str]:
-        failures = {"Not proved; correct and uncomment it": found.failure} if found.failure else {}
+        advice = (
+            "do not run it on data that matters" if isinstance(found.failure, Replacing) else "correct and uncomment it"
+        )
+        failures = {f"Not proved; {advice}": found.failure} if found.failure else {}
         for what, why in (failures | {f"Without its {name}": why for name, why in found.unused.items()}).items():
             yield self._comment(f"{what}: {why}")
             if isinstance(why, Refused):

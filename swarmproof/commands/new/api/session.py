@@ -202,6 +202,8 @@ class OwnSession:
         self._creating_updates: list[Request] = []
         #: The paths to which a create led although they had an object. That may be somebody's, and is never deleted.
         self.shared: list[str] = []
+        #: The paths of objects that were there before the first create. Whatever they show later, they are not ours.
+        self.existing: set[str] = set()
         #: The time that each response took, except those of siblings.
         self.times_s: list[float] = []
         #: By the path of a resource whose DELETE is proved.
@@ -368,7 +370,8 @@ class OwnSession:
     def _place(self, own: OwnObject, read: Exchange) -> None:
         """A read has found a new object, or one that has moved."""
         self.set_unlocated(own, is_unlocated=False)
-        if (other := self._objects.pop(read.path, None)) and other.state is State.OURS:
+        other = self._objects.pop(read.path, None)
+        if read.path in self.existing or (other and other.state is State.OURS):
             self.shared.append(read.path)
             return
         self._objects.pop(own.path, None)
@@ -379,11 +382,13 @@ class OwnSession:
         """Return a session for another thread. Pass it to `adopt` afterwards."""
         other = OwnSession(self.origin, self._login)
         other.prefix, other.may_write, other._earlier_tokens = self.prefix, self.may_write, set(self._earlier_tokens)
+        other.existing = self.existing
         return other
 
     def adopt(self, other: OwnSession) -> None:
         """Take over what a sibling has to delete or to report."""
         self.requests += other.requests
+        self.shared += [path for path in other.shared if path in self.existing and path not in self.shared]
         self._inventory.unlocated += other.unlocated
         self._creating_updates += other._creating_updates
         for path, own in other._objects.items():
@@ -412,6 +417,10 @@ class OwnSession:
         """Send nothing more to an object that existed before its create."""
         del self._objects[own.path]
         self.shared.append(own.path)
+
+    def restore(self, path: str, request: Request) -> Exchange:
+        """Send a write that is to undo what a create has done to the object at `path`. No interrupt prevents it."""
+        return self._send(request) if self.may_write and path in self.shared else _refused(request)
 
     def may_create(self, routes: Routes) -> bool:
         kind = kind_of(routes)

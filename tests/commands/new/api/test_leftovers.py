@@ -270,7 +270,7 @@ def test_creates_that_fail_under_concurrency_keep_no_parent(tmp_path, capsys, mo
 
 
 @pytest.mark.parametrize("status", [200, 201])
-def test_an_object_that_the_list_had_before_is_not_deleted(tmp_path, capsys, status) -> None:
+def test_an_object_that_the_list_had_before_is_restored_and_not_deleted(tmp_path, capsys, status) -> None:
     app = Store()
     theirs = app.add("/teams", {"title": "theirs"})
     app.intercept = lambda *request: (
@@ -278,9 +278,10 @@ def test_an_object_that_the_list_had_before_is_not_deleted(tmp_path, capsys, sta
     )
     output = tried(app, tmp_path, capsys)
     assert ([method for method, path, *_ in app.writes if "teams" in path], list(app.objects)) == (
-        ["POST"],
+        ["POST", "PATCH"],
         ["/teams/1"],
     )
+    assert theirs["title"] == "theirs"
     assert "/teams/1" in output.splitlines()[-1]
 
 
