@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Final
 
 from swarmproof.core.message import Message
 from swarmproof.judge.assessment import Assessment
@@ -12,6 +12,11 @@ from swarmproof.judge.verdict import UNKNOWN, VALID, plural
 from swarmproof.judge.weighing import doubt_pass, doubt_result
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.workloads import is_declared
+
+REPLICAS_NOT_READ: Final = (
+    "stale reads: the replicas were not read under load; to read them too, state a claim or start with the option "
+    "reads=anywhere"
+)
 
 
 @dataclass(slots=True)
@@ -30,6 +35,8 @@ class ReadBack:
     names: dict[str, str] = field(default_factory=dict)
     #: Workloads in which different clusters were given the same keys, so that the history mixes them up.
     shared: set[str] = field(default_factory=set)
+    #: Whether the load read some store only at its leader, because no claim was stated.
+    is_leader_only: bool = False
     #: What to say of each late node, and those of them that said that they lead.
     _why_late: dict[str, str] = field(default_factory=dict)
     _leading: set[str] = field(default_factory=set)
@@ -48,6 +55,7 @@ class ReadBack:
             keys = reads.keys or 0
             found.partial |= {node: (got, keys) for node, got in reads.nodes.items() if got < keys}
             found.shared.update(reads.shared_workloads)
+            found.is_leader_only |= reads.is_leader_only
             found.problems += filter(None, [reads.problem])
         return found
 
@@ -76,6 +84,7 @@ class ReadBack:
         return [
             *(f"the final state of {node}: {why}" for node, why in nodes.items()),
             *(f"final reads: {problem}" for problem in self.problems),
+            *([REPLICAS_NOT_READ] if self.is_leader_only else []),
         ]
 
     def apply_to(self, check: Assessment, workload: str) -> Assessment:

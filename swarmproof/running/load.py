@@ -63,6 +63,7 @@ def describe_load(request: RunRequest, scenario: Path, targets: Sequence[Target]
         launch=request.launch,
         options=load.locust_options,
         target_options=_target_options(targets, [*hosts.values(), *addresses, *env.values(), *load.options.values()]),
+        has_claim=request.plan.stated_claims is not None,
         env=env,
         files=resolved.locustfiles,
         folder=resolved.folder or Path(),

@@ -155,6 +155,8 @@ class KvClient(BaseClient):
         self.cluster = self._cluster_at(target)
         built_in = not isinstance(user, Store) and type(self).__module__.startswith("swarmproof.")
         self._writer = Writer(type(user).__name__, target, built_in)
+        #: See `KvUser.spares_replicas`.
+        self.spares_replicas: bool = getattr(user, "spares_replicas", False)
         self._begin_session()
 
     def _begin_session(self) -> None:
@@ -213,12 +215,16 @@ class KvClient(BaseClient):
         """Remove `key`. Returns the reply, or None if the write failed or its outcome is unknown."""
         return self._write(KvRequest(DELETE, key))
 
-    def get(self, key: str, *, stale: bool = False, anywhere: bool = True, final: bool = False) -> KvReply | None:
+    def get(
+        self, key: str, *, stale: bool = False, anywhere: bool | None = None, final: bool = False
+    ) -> KvReply | None:
         """Read `key`. Returns a reply whose `value` is None for an absent key, or None on failure.
 
-        `anywhere` asks a random node instead of the leader. `stale` accepts that node's local state, and exempts the
-        read from the checks. `final` marks it in the history as a final read.
+        `anywhere` asks a random node instead of the leader. That is the default, unless the store's replicas are
+        asynchronous and no claim is stated. `stale` accepts that node's local state, and exempts the read from the
+        checks. `final` marks it in the history as a final read.
         """
+        anywhere = not self.spares_replicas if anywhere is None else anywhere
         return self._operate(KvRequest(GET, key, stale=stale), anywhere=anywhere or stale, final=final)
 
     def read_at(self, node: Node, key: str) -> KvReply | None:

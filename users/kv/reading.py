@@ -28,6 +28,8 @@ class Reading:
     unread: dict[int, str] = field(default_factory=dict)
     #: The nodes that said that they lead, the one with the highest term first.
     leaders: list[int] = field(default_factory=list)
+    #: See `FinalRead.is_leader_only`.
+    is_leader_only: bool = False
     _writes: dict[str, dict[str, list[Write]]] = field(default_factory=dict)
 
     def backlog(self, shown: Mapping[str, Any]) -> Backlog:
@@ -44,5 +46,6 @@ class Reading:
             outdated_nodes=sorted(self.late),
             leaders=[f"n{number}" for number in self.leaders if self.late.intersection(self.leaders)],
             unread={f"n{number}": why for number, why in sorted(self.unread.items())},
+            is_leader_only=self.is_leader_only,
         )
         return (read | gaps.without_empty()).to_json()

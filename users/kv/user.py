@@ -62,6 +62,8 @@ class KvUser(ProtocolUser):
     keyspace: ClassVar[str] = ""
     #: See `Store.run_mark`.
     run_mark: str = ""
+    #: Whether it reads only at the leader, because replicas may lag and neither a claim nor `--reads` is given.
+    spares_replicas = False
     #: While `read_written` runs: the user that does the final reads, whichever class's method asks for them.
     _final_user: ClassVar[KvUser | None] = None
     _began_reading = False
@@ -145,6 +147,7 @@ class KvUser(ProtocolUser):
         finally:
             KvUser._final_user = None
             user.client.close()
+        reading.is_leader_only = user.spares_replicas and user.client.cluster.has_async_replicas
         return reading.to_json() | FinalRead(problem=str(problem) if problem else None).to_json()
 
     @classmethod
@@ -234,7 +237,8 @@ class KvUser(ProtocolUser):
             self.keys.saw(key, None)
 
     def __read(self, key: str) -> KvReply | None:
-        return self.client.get(key, stale=random.random() < self.__stale_share, anywhere=self.__anywhere)
+        anywhere = self.__anywhere and not self.spares_replicas
+        return self.client.get(key, stale=random.random() < self.__stale_share, anywhere=anywhere)
 
 
 def _by_number(nodes: Mapping[str, int]) -> dict[int, int]:

@@ -94,7 +94,7 @@ class AskingClient(KvClient):
                 ask = partial(self._ask_at, question.ask)
                 reply = self._try(GET if reads else PUT, ask, attempts, intended_ns)
         except BaseException as error:  # stopped: without an answer the event stays open, which is `info`
-            if question.is_answered and log is not None and log is recorder.events:
+            if question.is_answered and self._call.return_ns and log is not None and log is recorder.events:
                 _complete(log, identity, question, attempts, self._call.return_ns)
             self._record_interruption(recording, what, intended_ns, attempts, error)
             raise

@@ -12,13 +12,14 @@ from swarmproof.core.registry import PluginError
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.listeners import listeners_of
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import APPEND, DELETE, GET, PUT
 from swarmproof.records.workloads import KEYS, SPECS, needed_methods
 from swarmproof.targets.stores.address import Login, parse_store_host
 from swarmproof.targets.stores.housekeeping import Housekeeper
-from swarmproof.targets.stores.schemes import resolve_scheme, store_class
+from swarmproof.targets.stores.schemes import load_schemes, resolve_scheme, store_class
 from swarmproof.targets.stores.store import Store
 from swarmproof.targets.stores.tls import Tls
 from swarmproof.targets.stores.url_check import check_url
@@ -108,8 +109,11 @@ class StoreBaseUser(KvUser):
         percent: int = options.value(parsed_options, "patient")
         number = next(_numbers)
         self.is_patient = number * percent // 100 > (number - 1) * percent // 100
+        target = self.address(self.environment)[0]
+        if not RunSettings.of(parsed_options).may_read_replicas:
+            store = self if isinstance(self, Store) else target.scheme in load_schemes() and store_class(target.scheme)
+            self.spares_replicas = bool(store and store.has_async_replicas)
         if self._has_mix:
-            target = self.address(self.environment)[0]
             workload = self.__workload(parsed_options, target)
             if workload is not None:
                 self.workload = workload(self)

@@ -18,7 +18,7 @@ lazy from locust import User
 from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.host import Host
-from swarmproof.protocols.kv import CAS_FAILED, NOT_LEADER, UNKNOWN, KvReply, KvRequest
+from swarmproof.protocols.kv import CAS_FAILED, NOT_FOUND, NOT_LEADER, OK, UNKNOWN, KvReply, KvRequest
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL
 from swarmproof.targets.stores.answering import Question, answer
 from swarmproof.targets.stores.store import Standing, Store
@@ -125,15 +125,22 @@ class StoreClient(FurtherClient):
         attempts.node = node
         call, connections = self._call, self._connections
         call.call_ns = call.return_ns = 0
+        avoids_replicas = self.spares_replicas and attempts.read_as is not None and not attempts.anywhere
         try:
             store = connections.open(node) if attempts.anywhere else connections.open_to_leader(node)
+            if store is None and avoids_replicas and connections.has_only_replicas():
+                store = connections.open(node)
             if store is None:
                 return KvReply(NOT_LEADER)
             with self._patience():
                 call.call_ns = monotonic_ns()
                 attempts.first_call_ns = attempts.first_call_ns or call.call_ns
                 reply = ask(store)
-            call.return_ns = monotonic_ns()
+            return_ns = monotonic_ns()
+            # A leader that has become a replica refuses the next write, but would go on answering reads.
+            if avoids_replicas and reply.result in (OK, NOT_FOUND) and not connections.confirm_leader(node, store):
+                return KvReply(NOT_LEADER)
+            call.return_ns = return_ns
         except ConnectFailed as failure:
             attempts.failure = failure
             return None

@@ -72,6 +72,7 @@ class Connections:
         self._on_connect = on_connect
         self._stores: dict[Node, Store] = {}
         self._followers: set[Node] = set()  # that said so when they were asked last
+        self._has_met_leader = False
 
     def open(self, node: Node) -> Store:
         """The store on the connection to this node. Raises ConnectFailed after one try."""
@@ -103,6 +104,7 @@ class Connections:
                     raise TypeError("connect() returned no connection")
                 self._stores[node] = store
                 tells = self._ask_standing(node, store)
+            self._cluster.has_async_replicas |= store.has_async_replicas and len(self._cluster.nodes) > 1
             self._prepare(node, store)
             if not tells:
                 is_reading = True
@@ -130,6 +132,18 @@ class Connections:
                 store = self.open(node)
             store = self._past_balancer(node, store, 1)
         return store if node not in self._followers else None
+
+    def has_only_replicas(self) -> bool:
+        """Whether the host names no leader at all, as that of a class which reads what another writes."""
+        return not self._has_met_leader and len(self._followers) == len(self._cluster.nodes)
+
+    def confirm_leader(self, node: Node, store: Store) -> bool:
+        """After a read: whether its node still leads. If that is not certain, the connection is dropped."""
+        with gevent.Timeout(self._access.connect_within_s, False), suppress(Exception):
+            if len(self._cluster.nodes) == 1 or node in self._followers or store.still_leads():
+                return True
+        self.drop(node)
+        return False
 
     def follows(self, node: Node) -> bool:
         """Whether the node said so when it was asked last."""
@@ -162,6 +176,7 @@ class Connections:
         standing = store.standing()
         if standing is None or standing.leads:
             self._followers.discard(node)
+            self._has_met_leader = True
         else:
             self._followers.add(node)
         if standing is not None and standing.leads and self._cluster.leader is None:

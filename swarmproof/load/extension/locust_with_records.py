@@ -104,7 +104,9 @@ def prepare_planned_job(job: PlannedJob) -> Settings:
     has_address = job.context.addresses or job.context.portless_targets or "--host" in job.arguments
     settings = Settings(job.source, Path(report or os.devnull), is_host_open=not has_address)
     writes_files = report is not None and not isinstance(job, TryJob)
-    install(settings, writes_files=writes_files, target_options=job.context.target_options)
+    install(
+        settings, writes_files=writes_files, target_options=job.context.target_options, has_claim=job.context.has_claim
+    )
     import_module("locust").events.init.add_listener(
         lambda environment, **_: PLAN_CONTEXT.set(environment, job.context)
     )

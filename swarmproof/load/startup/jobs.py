@@ -56,6 +56,8 @@ class PlanContext(NamedTuple):
     target_options: Mapping[str, Sequence[str]] = {}
     #: The file or variable of Locust's settings from which the host is; "" for any other host.
     host_source: str = ""
+    #: Whether the plan or `--claims` states a claim.
+    has_claim: bool = False
 
     @classmethod
     def from_json(cls, fields: Sequence[Any]) -> PlanContext:

@@ -19,6 +19,7 @@ from swarmproof.load.locust_adapter.parsers import (
     intercept_parsing,
 )
 from swarmproof.load.own_options import PREFIX, is_complete, is_own
+from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.startup.plan_options import fit, why_unrecognized
 from swarmproof.load.startup.target_options import set_defaults
 from swarmproof.targets.stores.address import PASSWORD_VARIABLE
@@ -144,7 +145,11 @@ class Settings:
 
 
 def install(
-    settings: Settings, *, writes_files: bool = True, target_options: Mapping[str, Sequence[str]] | None = None
+    settings: Settings,
+    *,
+    writes_files: bool = True,
+    target_options: Mapping[str, Sequence[str]] | None = None,
+    has_claim: bool = False,
 ) -> None:
     """Make Locust's parsers skip the settings that do not apply. `writes_files`: whether --csv and --html count."""
 
@@ -154,6 +159,8 @@ def install(
             settings.leave_to_script(actions_by_flag(parser))
             settings.report_options(actions_by_flag(parser))
             set_defaults(parser, target_options or {})
+            if has_claim:
+                parser.set_defaults(**RunSettings(may_read_replicas=True).as_options())
         options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
         parser.set_defaults(run_planned=True)  # see `launch.is_planned`
         parsed, unknown = parse(parser, *arguments, **options)

@@ -219,6 +219,8 @@ class FinalRead(JsonRecord):
     node_names: Mapping[str, str] = EMPTY
     #: Workloads in which another cluster was given the same keys.
     shared_workloads: Sequence[str] = ()
+    #: Whether the load before them kept its reads from the replicas, because no claim was stated.
+    is_leader_only: bool = False
     #: Why the reads did not complete.
     problem: str | None = None
 

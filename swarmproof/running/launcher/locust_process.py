@@ -113,6 +113,7 @@ class Load:
     last_deadline_s: float = 0.0
     target_pids: Callable[[], Sequence[int]] = tuple  # a function, because a restart changes them
     target_options: Mapping[str, Sequence[str]] = field(default_factory=dict)  # see PlanContext
+    has_claim: bool = False  # see PlanContext
 
     @property
     def locustfiles(self) -> Sequence[Path]:
@@ -190,6 +191,7 @@ class LocustFleet:
             is_rehearsal=launch.is_rehearsal,
             target_options=load.target_options,
             host_source=launch.from_settings.get("host", ""),
+            has_claim=load.has_claim,
         )
         arguments = [*_typed(launch), *_script_arguments(load, load.options), *self._commander_arguments(run, load)]
         role: list[str] = []

@@ -64,11 +64,15 @@ class MySqlRoles(SqlStore):
         leads = self._is_primary()
         return None if leads and self._is_galera else Standing(leads, 0, 0)
 
+    def still_leads(self) -> bool:
+        return self._is_galera or self._is_primary()
+
     def _identify(self) -> None:
         """Once for each connection."""
         variables = dict(self._run(_VARIABLES).fetchall())
         self._server = self.connection.host, self.connection.port, variables.get("server_id", "")
         self._is_galera: bool = variables.get("wsrep_on") == "ON"
+        self.has_async_replicas = not self._is_galera
         self._is_mariadb = "MariaDB" in variables.get("version", "")
         self._grants = "\n".join(row[0] for row in self._run("show grants"))
         self._ignores_read_only = _IGNORES_READ_ONLY.search(self._grants) is not None

@@ -37,6 +37,7 @@ class NatsStore(Store):
     #: Of a bucket that `prepare` makes.
     replicas: int = 3
     load_options: ClassVar[tuple[str, ...]] = ("reads",)
+    has_async_replicas = relays_reads = True
     url_parameters = tuple(PARAMETERS)
     supports_tls = True
 

@@ -57,6 +57,7 @@ class RedisStore(Store):
     lease_s = 2.0
     url_parameters = None
     supports_tls = True
+    has_async_replicas = True
 
     _node = Node(0, "", 0)  # for a subclass with a `connect` of its own
     #: What our locks hold, so that nobody else gives them back.
@@ -172,6 +173,11 @@ class RedisStore(Store):
         follows = found["role"] != "master" and found.get("master_link_status", "up") == "up"
         term = max(int(found.get("second_repl_offset", 0)), 0) + 1
         return Standing(leads, term, position, leader_known=leads or follows)
+
+    def still_leads(self) -> bool:
+        from swarmproof.systems.redis.connection import is_key_proxy, replication_of
+
+        return self._is_sharded or is_key_proxy(self.connection) or replication_of(self.connection)["role"] == "master"
 
     def preflight(self) -> Preflight:
         from swarmproof.systems.redis.connection import address_of, replication_of

@@ -48,6 +48,7 @@ class ZooKeeperStore(Store):
     #: "leader": all requests go to the server that says that it leads.
     reads: str = "anywhere"
     load_options: ClassVar[tuple[str, ...]] = ("sync_reads", "reads")
+    has_async_replicas = True
     url_parameters = ("tls_hostname",)
     supports_tls = True
 

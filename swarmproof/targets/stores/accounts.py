@@ -37,6 +37,7 @@ def rows_removed(count: int) -> list[str]:
 class SqlStore(Store):
     """Abstract."""
 
+    has_async_replicas = True
     #: The value of --workload.
     workload: str = ""
     #: Of transactions; "": the server's default.

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from swarmproof.targets.stores.store import FURTHER_METHODS, HOUSEKEEPING_METHODS, Node, Store
 
-_BASIC: Final = ("disconnect", "prepare", "standing", "get", "put", "append", "cas", "delete")
+_BASIC: Final = ("disconnect", "prepare", "standing", "still_leads", "get", "put", "append", "cas", "delete")
 _FORWARDED: Final = (*_BASIC, *FURTHER_METHODS, *HOUSEKEEPING_METHODS)
 
 
@@ -23,7 +23,7 @@ class AsyncioStore(Store):
     def __init__(self, store: Store, wait_for: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
         self._store = store
         self._wait_for = wait_for
-        self.lease_s = store.lease_s
+        self.lease_s, self.has_async_replicas = store.lease_s, store.has_async_replicas
 
     def connect(self, node: Node) -> Any:
         connection = self._store.connection = self._wait(self._store.connect, node)

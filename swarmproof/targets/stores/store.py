@@ -114,6 +114,11 @@ class Store:
     url_parameters: ClassVar[Collection[str] | None] = ()
     #: Whether `connect` uses `node.tls`. If not, a request for TLS is refused.
     supports_tls: ClassVar[bool] = False
+    #: Whether replicas may lag behind the leader by design. If so, and no claim is stated, the load reads only at the
+    #: node that `standing` shows to lead.
+    has_async_replicas: bool = False
+    # Whether a node may pass a read on to any other, so that even a host with one address leads to replicas.
+    relays_reads: ClassVar[bool] = False
     #: Set on the connections of the final reads, for a store that has a more reliable way to read.
     reads_are_final: bool = False
     #: The seconds after which a lock from `acquire` expires; `math.inf` if it never does. None means the same
@@ -254,6 +259,10 @@ class Store:
     def standing(self) -> Any:
         """Ask the node for its role and return a Standing; None if the store has no roles."""
         return None
+
+    def still_leads(self) -> Any:
+        """Confirm a read that was kept from the replicas. Override it if connections outlast a leader's demotion."""
+        return True
 
     @classmethod
     def offered(cls) -> tuple[str, ...]:

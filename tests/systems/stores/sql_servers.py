@@ -120,9 +120,10 @@ def connected(url: str, mark: str = "") -> Iterator[Any]:
         store.disconnect()
 
 
-def run_store(url: str, out: Path, *more: str) -> Path:
+def run_store(url: str, out: Path, *more: str, claim: str = "no lost writes") -> Path:
     """Make a short run that must be valid, and return its directory."""
     command = [sys.executable, "-m", "swarmproof", "run", "store", "--host", url, "-u4", "-t2s", "--rate=50/s"]
-    done = subprocess.run([*command, "--claims=no lost writes", f"--out={out}", *more], timeout=WITHIN_S, check=False)
+    command += [f"--claims={claim}"] if claim else []
+    done = subprocess.run([*command, f"--out={out}", *more], timeout=WITHIN_S, check=False)
     assert done.returncode == 0
     return (out / "latest").resolve()

@@ -103,6 +103,13 @@ def test_a_run_as_administrator_leaves_nothing_behind(pair: Pair, tmp_path: Path
     assert reads["nodes"] == {"n1": reads["keys"], "n2": reads["keys"]}
 
 
+def test_without_a_claim_the_replica_is_read_only_at_the_end(pair: Pair, tmp_path: Path) -> None:
+    reads = RunDirectory(run_store(f"{pair.url}/shop", tmp_path, claim="")).read_json("run.json")["final_reads"][
+        "store"
+    ]
+    assert (reads["is_leader_only"], reads["nodes"]) == (True, {"n1": reads["keys"], "n2": reads["keys"]})
+
+
 @pytest.mark.parametrize(("user", "read_only"), [("root", 1), ("root", 0), ("app", 0)])
 def test_a_replica_is_not_written_to(pair: Pair, user: str, read_only: int) -> None:
     mysql(pair.replica, f"set global read_only = {read_only}")
