@@ -36,6 +36,7 @@ from swarmproof.judge.limit_language.limits import DEFAULT_LIMIT, Limit, parse, 
 from swarmproof.judge.limit_language.stages import staged_selector
 from swarmproof.judge.questions import DATA, FAILING, INVALID, LIMITS, MISSED, RECOVERY, REPLIES, TEST, UNKNOWN, VALID
 from swarmproof.judge.verdict import NOTHING_CLAIMED
+from swarmproof.records.run.load_kinds import MACHINE_FAILURE
 from swarmproof.records.run.observations import DAMAGED_RECORDS
 from swarmproof.records.run.phases import DEADLINE, FAULTS
 from swarmproof.report.causes.slowest import limit_example_text
@@ -76,7 +77,7 @@ _NAMED: Final = 2
 #: So many limits that were not met are shown with their figures.
 _LIMITS_SHOWN: Final = 5
 #: With these findings, the figures of the load generator cover only a part of the load.
-_INCOMPLETE: Final = frozenset({DAMAGED_RECORDS, UNFINISHED_RUN, UNRECORDED_WORKER})
+_INCOMPLETE: Final = frozenset({DAMAGED_RECORDS, MACHINE_FAILURE, UNFINISHED_RUN, UNRECORDED_WORKER})
 
 
 @dataclass(frozen=True, slots=True)
@@ -257,7 +258,7 @@ class _Writer:
         if problem:
             if self._stored.losses and not self._stored.losses.at_least:
                 return self._because(f"{kept}, but the rest is unknown", problem)
-            is_damaged = any(found.kind == DAMAGED_RECORDS for found in self._answers[TEST].findings)
+            is_damaged = any(found.kind in (DAMAGED_RECORDS, MACHINE_FAILURE) for found in self._answers[TEST].findings)
             counts = "" if is_damaged else known_counts(self._stored)
             return "; ".join(filter(None, [self._because("unknown", problem), counts]))
         if answer.value is Value.NOT_ASKED:

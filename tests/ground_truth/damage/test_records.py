@@ -56,7 +56,8 @@ def clean(**_):
 
 
 def damaged_files(verdict: dict[str, Any]) -> set[str]:
-    return {one["subject"] for one in verdict["observations"] if one["kind"] == "damaged records"}
+    kinds = "damaged records", "failure of the machine"
+    return {one["subject"] for one in verdict["observations"] if one["kind"] in kinds}
 
 
 def verdict_of(run: Path) -> dict[str, Any]:
