@@ -35,9 +35,9 @@ class InternalError(NamedTuple):
     text: str
 
     @classmethod
-    def of(cls, error: BaseException, process: str) -> InternalError:
+    def of(cls, error: BaseException, opening: str) -> InternalError:
         line, message = line_of(error), message_of(error)[:_MAX_TEXT_CHARS]
-        text = f"swarmproof's {process} raised {type(error).__name__} at {line}: {message}"
+        text = f"{opening} {type(error).__name__} at {line}: {message}"
         return cls(line, machine_failure(error) or text)
 
     def observation(self) -> Observation:
@@ -65,7 +65,7 @@ class InternalErrors:
         if line in self._lines or len(self._lines) >= _MAX_LINES:
             return
         self._lines.add(line)
-        self._new.append(InternalError.of(error, "load generator"))
+        self._new.append(InternalError.of(error, "swarmproof's load generator raised"))
         self.on_new()
 
     def add_and_log(self, error: BaseException) -> None:

@@ -17,7 +17,8 @@ def observe_thread_errors(current_run: Callable[[], RunDirectory]) -> Callable[[
     def hook(arguments: threading.ExceptHookArgs) -> None:
         try:  # printing comes second, because a closed stream may be what has ended the thread
             if isinstance(error := arguments.exc_value, Exception):
-                append_observation(current_run(), InternalError.of(error, "supervisor").observation())
+                raised = InternalError.of(error, "swarmproof's supervisor raised")
+                append_observation(current_run(), raised.observation())
         finally:
             if arguments.exc_value and (failure := machine_failure(arguments.exc_value)):
                 print(f"error: {failure}", file=sys.stderr)
