@@ -56,9 +56,13 @@ def start(run, url, *options, **more):
 
 def fail_over(run, url):
     """Return the seconds from the start of the load to the moment before the failover."""
-    start_ns = run.wait_for(lambda: run.read_json("run.json").get("load", {}).get("start_ns"), "the load")
-    run.wait_for(lambda: time.monotonic_ns() - start_ns > AT_S * 1e9, "a baseline")
-    failover_s = (time.monotonic_ns() - start_ns) / 1e9
+
+    def elapsed_s():  # the recorded start moves once, to when the first users started
+        start_ns = run.read_json("run.json").get("load", {}).get("start_ns")
+        return (time.monotonic_ns() - start_ns) / 1e9 if start_ns else 0
+
+    run.wait_for(lambda: elapsed_s() > AT_S, "a baseline")
+    failover_s = elapsed_s()
     urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{url}/failover", b"", 10).close()
     return failover_s
 

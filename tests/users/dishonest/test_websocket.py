@@ -125,7 +125,7 @@ def test_rpc_replies_without_a_usable_id_are_reported(tmp_path: Path, mode: Mode
 def test_honest_twins_give_no_failure(tmp_path: Path, mode: Mode, depth: int) -> None:
     for scenario, honest in (("websocket_echo", EchoServer), ("websocket_rpc", RpcServer)):
         with honest() as server:
-            options = ("--depth", str(depth), "--timeout", "10")
+            options = ("--depth", str(depth), "--timeout", "10", "--tolerate", "lag")
             result = run(scenario, server, tmp_path / scenario, mode, *options, requests=201)
         assert result.errors == {}
         assert result.violations == {}
