@@ -146,7 +146,8 @@ class _Excuses:
     def _has_failing(self, user_class: str) -> bool:
         """Whether the class had only failures in some worker. The records do not have those by name and second."""
         account = self._whole.evidence.load.classes.get(user_class)
-        return bool(account) and any(failed and not succeeded for succeeded, failed in account.by_process.values())
+        counts = account.by_process.values() if account else ()
+        return any(failed and not succeeded for succeeded, failed in counts)
 
 
 def _applies_to(tolerance: Tolerance, source: Source) -> bool:
