@@ -98,7 +98,7 @@ class RunRecords:
         described |= scheduled.without_empty().to_json()
         info = RunInfo(load=LoadInfo.from_json(described), lists_records=True, needs_time_units=True)
         options = environment.parsed_options
-        if not is_planned(options) and getattr(options, "exit_code_on_error", 1):  # a supervisor decides this itself
+        if not is_planned(options) and getattr(options, "exit_code_on_error", True):  # a supervisor decides this itself
             info |= RunInfo(has_default_limit=True)
         update_run_info(run, info)
         self._progress = ProgressWriter(run)
