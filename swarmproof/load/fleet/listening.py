@@ -23,6 +23,7 @@ from swarmproof.load.fleet.distributed.loopback_targets import is_loopback
 from swarmproof.load.fleet.joining.channel import exit_with_error, secure_channel
 from swarmproof.load.locust_adapter.channel.sockets import listen_on_ipv6_loopback, socket_of
 from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.membership.forks import end_forks_with_parent
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.locust_adapter.web.application import before_start
 from swarmproof.load.own_options import has_own_options, is_planned
@@ -39,6 +40,7 @@ _LISTENERS: Final = {"--master-bind-host": "the master", "--web-host": "the web 
 @functools.cache
 def protect_ports() -> None:
     """Call it before Locust parses its options."""
+    end_forks_with_parent()  # also after a refusal
     secure_channel()
     guard_web_ui()
     listen_on_ipv6_loopback()

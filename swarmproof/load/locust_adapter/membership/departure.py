@@ -4,18 +4,14 @@ After a signal, Locust would first tell the master that the worker has quit, and
 signal, and the master's order to quit, would begin another shutdown beside the first.
 """
 
-import contextlib
-import os
-import signal
 from collections.abc import Callable
 from typing import Any
 
 import gevent
 from gevent.event import Event
-from locust import events
 from locust.env import Environment
 
-from swarmproof.load.locust_adapter.patches import Function, around, replace, unwrap
+from swarmproof.load.locust_adapter.patches import replace
 
 
 def before_shutdown(environment: Environment, leave: Callable[[], None], hurry: Callable[[], None]) -> None:
@@ -38,33 +34,3 @@ def before_shutdown(environment: Environment, leave: Callable[[], None], hurry: 
         fire(**arguments)
 
     replace(hook, "fire", leave_and_fire)
-
-
-def forward_sigterm_to_forks() -> None:
-    """The parent of `--worker --processes` would die, and leave its workers running. Call it once, before `init`."""
-    children: list[int] = []
-
-    def forward(number: int, _frame: object) -> None:
-        for child in children:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(child, number)
-
-    def restore(**_: Any) -> None:
-        """Each process with a runner fires `init`, and then handles the signal itself."""
-        unwrap(gevent, "fork")
-        if signal.getsignal(signal.SIGTERM) is forward:
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
-
-    if hasattr(gevent, "fork"):  # not on Windows
-
-        @around(gevent, "fork")
-        def fork(original: Function, *arguments: Any, **named: Any) -> int:
-            if not (child := int(original(*arguments, **named))):
-                restore()
-                return 0
-            children.append(child)
-            if signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
-                signal.signal(signal.SIGTERM, forward)
-            return child
-
-        events.init.add_listener(restore)
