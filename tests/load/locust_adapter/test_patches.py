@@ -102,7 +102,7 @@ OPTIMIZATIONS = {
     "requests.sessions.Session": "request",
 }
 #: The same. The second takes the place of the first where that cannot be used.
-WITH_OPENSSL = {"gevent.ssl.SSLContext": "__new__ load_verify_locations set_default_verify_paths"}
+WITH_OPENSSL = {"gevent.ssl.SSLContext": "__init__ load_verify_locations set_default_verify_paths"}
 WITHOUT_OPENSSL = {"geventhttpclient.connectionpool": "init_ssl_context"}
 #: Not seen in the run below: they need another library, or are restored during the start.
 UNSEEN = {

@@ -143,11 +143,15 @@ def share_trust_stores() -> TrustStores | None:
     if SHARED_BUNDLES.find_obstacle():  # without a note, since the test may not use TLS
         return None
     stores = TrustStores(load_openssl())
+    context_class: Any = gevent.ssl.SSLContext
 
-    @around(gevent.ssl.SSLContext, "__new__")
-    def create(original: Function, *arguments: Any, **named: Any) -> Any:
-        stores.register(context := original(*arguments, **named))
-        return context
+    # Not `__new__`, whose warnings about deprecated protocols would name the wrapper instead of the caller.
+    @around(gevent.ssl.SSLContext, "__init__")
+    def create(_original: Function, self: Any, *arguments: Any, **named: Any) -> None:
+        if type(self) is context_class:  # a subclass may have loaded certificates by now
+            stores.register(self)
+        elif (inherited := super(context_class, type(self)).__init__) is not object.__init__:
+            inherited(self, *arguments, **named)
 
     @around(gevent.ssl.SSLContext, "load_verify_locations")
     def load(original: Function, self: Any, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:

@@ -156,3 +156,27 @@ def test_another_tls_library_accepts_the_same_servers_as_in_locust(seen, library
     good, _, misnamed, expired = wrapped["accepted"][0]
     assert (good, misnamed, expired) == (True, False, False)
     assert wrapped["identities"] == ["ann", "bob", "anonymous"]
+
+
+CONTEXTS = """
+import locust, ssl, warnings
+from swarmproof.load.locust_adapter.connections.stock_clients import wrap_connections
+
+class Named:
+    def __init__(self, protocol):
+        self.given = protocol
+
+class Own(ssl.SSLContext, Named):
+    pass
+
+wrap_connections()
+with warnings.catch_warnings(record=True, action="always") as caught:
+    ssl.SSLContext(ssl.PROTOCOL_TLS), ssl.SSLContext()
+    assert Own(ssl.PROTOCOL_TLS_CLIENT).given == ssl.PROTOCOL_TLS_CLIENT
+print(*{warning.filename for warning in caught})
+"""
+
+
+@pytest.mark.further
+def test_a_warning_about_a_deprecated_protocol_names_the_caller():
+    assert subprocess.check_output([sys.executable, "-c", CONTEXTS], text=True, timeout=240).split() == ["<string>"]
