@@ -12,7 +12,7 @@ from swarmproof.core.machine_errors import cannot_write
 from swarmproof.core.portable import system
 from swarmproof.faults.scheduling.schedule import ScheduledFault
 from swarmproof.hops.watch import layout_of
-from swarmproof.load.startup.settings import OF_MASTER_WORKER_AND_WEB
+from swarmproof.load.startup.settings import describe_ignored
 from swarmproof.records.exports import missing_exports_warning, write_exports
 from swarmproof.records.histories.operations import HistoryError
 from swarmproof.records.prometheus import PROMETHEUS_JSON
@@ -108,7 +108,7 @@ class Session:
         )
         self._open(supervisor.run)
         self.final_metrics = FinalMetrics(supervisor.run, printer, supervisor.private)
-        self._has_seen_ctrl_c = False
+        self._has_seen_ctrl_c = self._has_told_ignored = False
         self._watching = ExitStack()  # the traffic, from `load` to the end of `settle`
         may_stray = not is_built_in(scenario) or self._plan.load.host is not None or request.launch.may_omit_classes
         hosts, graph = [*load.hosts.values(), *load.targets[:1]], request.resolved.services.graph
@@ -252,14 +252,18 @@ class Session:
         print_preflight(self._run, self._printer, self._supervisor.clusters)
         for warning in self._fleet.option_warnings():
             self._printer.warn(warning)
-        found = LocustSettings.from_json(self._fleet.settings())
-        if applied := found.applied:
+        if applied := LocustSettings.from_json(self._fleet.settings()).applied:
             remedy = "; the command line comes first" if self._request.launch.from_settings else ""
             self._printer.say(f"Locust's own settings apply too: {', '.join(applied)}{remedy}")
-        if ignored := found.ignored:
-            has_role = any(one.partition(" ")[0] in OF_MASTER_WORKER_AND_WEB for one in ignored)
-            remedy = "; give master, worker and web options on the command line" if has_role else ""
-            self._printer.say(f"these Locust settings are not used: {', '.join(ignored)}{remedy}")
+        self._tell_ignored_settings()
+
+    def _tell_ignored_settings(self) -> None:
+        """Print them once, as soon as Locust has read them: the load may be waiting for the lack of one."""
+        if self._has_told_ignored or not self._fleet.has_read_settings():
+            return
+        self._has_told_ignored = True
+        if ignored := LocustSettings.from_json(self._fleet.settings()).ignored:
+            self._printer.say(describe_ignored(ignored))
 
     def note(self, facts: dict[str, Any]) -> None:
         """Add to run.json."""
@@ -384,6 +388,8 @@ class Session:
         """Wait for one polling interval, and show Locust's output."""
         is_running = not self._fleet.finished.wait(LOOK_AGAIN_S)
         self._fleet.output.show_new()
+        if self._fleet.web_address or self._request.launch.expect_workers:  # the load begins when the user acts
+            self._tell_ignored_settings()
         if self._traffic:
             self._traffic.note_setups(self._fleet.setups().start_ns)
         if is_running and self._supervisor.ended.is_set():

@@ -39,6 +39,8 @@ OF_MASTER_WORKER_AND_WEB: Final = frozenset(
         *("headless", "headful", "autostart", "autoquit", "web-host", "web-port", "web-base-path", "class-picker"),
     }
 )
+#: `swarmproof run` is never a worker, and refuses these on its command line too.
+_OF_WORKER: Final = frozenset({"worker", "master-host", "master-port"})
 #: Options that the supervisor gives, and those that would make something else of the run than a load.
 DECIDED_BY_PLAN: Final = OF_MASTER_WORKER_AND_WEB | {
     *("locustfile", "host", "users", "spawn-rate", "run-time", "rate", "arrivals", "arrivals-seed", "max-lateness"),
@@ -55,11 +57,20 @@ _CLASSES_VARIABLE: Final = "LOCUST_USER_CLASSES"
 _HOST_VARIABLE: Final = "LOCUST_HOST"
 
 
+def describe_ignored(ignored: Sequence[str]) -> str:
+    """Return the notice for ignored settings, such as "processes (locust.conf)", with the options that replace them."""
+    names = {one.partition(" ")[0] for one in ignored} & (OF_MASTER_WORKER_AND_WEB - _OF_WORKER)
+    flags = ", ".join(f"--{name}" for name in sorted(names))
+    remedy = f"; master, worker and web options apply only on the command line, as {flags}" if flags else ""
+    return f"these Locust settings are not used: {', '.join(ignored)}{remedy}"
+
+
 class Settings:
     """Sorts Locust's settings into those that apply and those that are ignored.
 
     The file `report` gets {"applied": [...], "ignored": [...]}, and under "refused" why there can be no load.
-    "options" lists the command line options that Locust and the locustfile define.
+    "options" lists the command line options that Locust and the locustfile define. "is_complete" says that all
+    settings have been read.
 
     The options in `taken` apply in any case. With `is_host_open`, so does a LOCUST_HOST that the script sets itself,
     as by loading a .env file: the supervisor cannot have seen it.
@@ -74,6 +85,7 @@ class Settings:
         self._report = report
         self._found: dict[str, bool] = {}
         self._refused = ""
+        self._is_complete = False
         self._options: list[str] = []
 
     def leave_to_script(self, actions: Mapping[str, Any]) -> None:
@@ -114,6 +126,11 @@ class Settings:
             remedy = "put its settings below a line [tool.locust]" if file.endswith(".toml") else "add its settings"
             self.refuse(f"--config {file} sets nothing; {remedy}, or leave the option out")
 
+    def report_complete(self) -> None:
+        if not self._is_complete:
+            self._is_complete = True
+            self._write()
+
     def refuse(self, sentence: str) -> None:
         """Report why there can be no load, and end this process."""
         self._refused = self._refused or redact(sentence)
@@ -125,6 +142,7 @@ class Settings:
             "applied": sorted(name for name, applies in self._found.items() if applies),
             "ignored": sorted(name for name, applies in self._found.items() if not applies),
             "options": self._options,
+            "is_complete": self._is_complete,
         }
         if self._refused:
             found["refused"] = self._refused
@@ -166,6 +184,7 @@ def install(
         parsed, unknown = parse(parser, *arguments, **options)
         if is_complete(parser):
             settings.check_config(getattr(parsed, "config", None))
+            settings.report_complete()
         if not writes_files:
             vars(parsed).update(_NO_FILES, print_stats=False, autostart=False, autoquit=-1)
         return parsed, unknown

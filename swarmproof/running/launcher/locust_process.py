@@ -366,6 +366,9 @@ class LocustFleet:
         used = {f"{name} ({where})" for name, where in self._load.launch.from_settings.items()}
         return {"applied": sorted({*found["applied"], *used}), "ignored": sorted({*found["ignored"]} - used)}
 
+    def has_read_settings(self) -> bool:
+        return bool(self._found().get("is_complete"))
+
     def option_warnings(self) -> list[str]:
         """A warning for each option that went to `swarmproof run` although the loaded locustfile defines it too."""
         defined = self._found().get("options", ())

@@ -2,6 +2,8 @@
 
 import json
 import os
+import re
+import signal
 import sys
 import threading
 from collections import Counter
@@ -15,7 +17,9 @@ from locust import argument_parser
 from swarmproof import run_plan
 from swarmproof.commands.cli import app
 from swarmproof.commands.plans import LAUNCH
+from swarmproof.load.startup.arguments import REFUSED
 from swarmproof.load.startup.destination import describe_hosts
+from swarmproof.load.startup.settings import OF_MASTER_WORKER_AND_WEB, describe_ignored
 from swarmproof.running.api import locust_settings
 from swarmproof.running.api.execution import request_for
 from swarmproof.running.api.options import RunOptions
@@ -23,7 +27,8 @@ from swarmproof.running.plan.overrides import Overrides
 from swarmproof.running.search.shrink.finding import read_finding
 from swarmproof.running.search.variants import BasePlan
 from swarmproof.targets.runtime.errors import TargetError
-from tests.support.real_runs import real_run
+from swarmproof.targets.runtime.sockets.ports import free_ports
+from tests.support.real_runs import RealRun, real_run
 
 URL = "http://127.0.0.1:1"
 SCRIPT = """
@@ -297,3 +302,34 @@ def test_shrink_loads_what_the_run_loaded(has_setting, server, folder):
     assert request_for(base.values, {}, base.launch).plan.load.host == (
         f"{server.url}/staging" if has_setting else None
     )
+
+
+@pytest.mark.parametrize("name", [*sorted(OF_MASTER_WORKER_AND_WEB), "users"])
+def test_the_notice_advises_each_master_or_web_option_that_run_accepts(name):
+    is_advised = name in OF_MASTER_WORKER_AND_WEB and f"--{name}" not in REFUSED
+    assert re.findall(r"--[\w-]+", describe_ignored([f"{name} (locust.conf)"])) == [f"--{name}"] * is_advised
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("waits_for", [{"web": True}, {"expect_workers": 1}], ids=["start", "workers"])
+def test_ignored_settings_are_named_while_the_load_waits(waits_for, folder):
+    write("locust.conf", "autostart = true\nprocesses = 1\n")
+    notice = describe_ignored(["autostart (locust.conf)", "processes (locust.conf)"])
+    with RealRun(folder) as run:
+        run.start(None, "-f", "locustfile.py", rate=None, **waits_for)
+        run.wait_for(lambda: notice in run.stdout(), "the notice")
+        run.main.signal(signal.SIGINT)
+        assert run.wait().stdout.count(notice) == 1
+
+
+@pytest.mark.extended
+def test_the_advised_options_restore_workers_and_the_web_ui(server, folder):
+    values = {"autostart": "", "master-bind-host": "=127.0.0.1", "processes": "=1", "web-port": f"={free_ports(1)[0]}"}
+    write("locust.conf", "".join(f"{name}{value or '=true'}\n" for name, value in values.items()))
+    advised = re.findall(r"--([\w-]+)", describe_ignored([f"{name} (locust.conf)" for name in values]))
+    with RealRun(folder) as run:
+        run.start(None, "-f", "locustfile.py", *(f"--{name}{values[name]}" for name in advised), rate=None)
+        run.wait_for(lambda: server.seen)
+        run.web_url = f"http://127.0.0.1:{values['web-port'][1:]}"
+        assert len(run.request("stats/requests")["workers"]) == 1
+        run.stop()
