@@ -19,7 +19,6 @@ from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEO
 from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
-from swarmproof.load.run_settings import ChoosesReads
 from swarmproof.load.startup.host_options import offer_further_hosts as offer_further_hosts  # noqa: PLC0414
 from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.startup.target_options import options_of_targets
@@ -259,11 +258,10 @@ OPTIONS |= {
         "help": "keys per requested user, such as 0.5 or 2; overrides --keys unless 0",
     },
     "reads": {
-        "choices": ["anywhere", "leader"],
-        "default": "anywhere",
-        "action": ChoosesReads,
+        "choices": ["auto", "anywhere", "leader"],
+        "default": "auto",
         "help": "where key-value reads are sent: to a random node, including followers, or to the leader; "
-        "asynchronous replicas are read only if this option or a claim is given",
+        "auto is the leader if the replicas are asynchronous and no claim is stated, and otherwise anywhere",
     },
     "read_back": {
         "type": whole(0, 1_000),
