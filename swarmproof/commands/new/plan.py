@@ -126,12 +126,17 @@ def _draft(locustfile: Path, command: str | None, host: str | None, folder: Path
     if locustfile.suffix != LOCUSTFILE_SUFFIX:
         raise NewFilesError(f"{locustfile} is not a locustfile: its name must end with {LOCUSTFILE_SUFFIX}")
     server = _find_server(locustfile, command, host)
+    # A port that the plan passes to the server stands only in `port`, so that the load follows a change of it.
+    is_told = "{port}" in (command or "")
+    fixed_port, host = None if is_told else server.port, server.host
+    if is_told and host and server.port:
+        host = re.sub(rf":{server.port}\b", f":{_FREE_PORT}", host)
     target = _TARGET.format(
         command=toml_text(command or "python3 server.py"),
-        ready=_ready(server, locustfile),
-        probed=server.port or "{port}",
+        ready=_ready(server, locustfile, fixed_port),
+        probed=fixed_port or "{port}",
         port=server.port or DEFAULT_PORT,
-        given_port="" if server.port and "{port}" in (command or "") else "# ",
+        given_port="" if server.port and is_told else "# ",
         port_note=f"# Check: {server.warning}.\n" if command and server.warning else "",
     )
     at = fault_time(locustfile)
@@ -140,7 +145,7 @@ def _draft(locustfile: Path, command: str | None, host: str | None, folder: Path
         title=toml_text(f"{locustfile.name}, its server killed once" if command else locustfile.name),
         target=target if command else _commented(target),
         locustfile=toml_text(seen_from(folder, locustfile)),
-        host=f"host = {toml_text(server.host)}" if server.host else _NO_HOST,
+        host=f"host = {toml_text(host)}" if host else _NO_HOST,
         timing=timing_lines(locustfile, has_fault=bool(command)),
         fault=fault if command else _commented(fault),
         overload=_OVERLOAD if command else "",
@@ -149,13 +154,13 @@ def _draft(locustfile: Path, command: str | None, host: str | None, folder: Path
     return _Draft(text, "; ".join(filter(None, (server.warning, at.warning))) if command else "")
 
 
-def _ready(server: _Server, locustfile: Path) -> str:
+def _ready(server: _Server, locustfile: Path, fixed_port: int | None) -> str:
     """The server may not speak HTTP if it is behind a proxy, or if the script has a client of its own."""
     form = HostForm.parse((server.host or "").replace(_FREE_PORT, str(DEFAULT_PORT)))
     is_direct = form and form.scheme == "http" and _port_of(form, None) == (server.port or DEFAULT_PORT)
     if is_direct and "http" in schemes_in(locustfile):
-        return f"http:{server.port or '{port}'}"
-    return f"tcp:{server.port}" if server.port else "tcp"
+        return f"http:{fixed_port or '{port}'}"
+    return f"tcp:{fixed_port}" if fixed_port else "tcp"
 
 
 def _find_server(locustfile: Path, command: str | None, given: str | None) -> _Server:

@@ -130,8 +130,8 @@ def test_what_is_no_locustfile_gets_no_plan(name: str, text: str | None, says: s
 @pytest.mark.parametrize(("host", "port"), [(None, 8123), ("http://localhost:9", 9)])
 def test_the_command_is_given_the_port_that_is_probed_and_loaded(script: Path, host: str | None, port: int) -> None:
     plan = tomllib.loads(plan_text(script, "./serve {port} --db-port 5432", host, script.parent))
-    assert (plan["target"][0]["port"], plan["target"][0]["ready"]) == (port, f"http:{port}")
-    assert plan["load"]["host"].startswith(f"http://localhost:{port}")
+    assert (plan["target"][0]["port"], plan["target"][0]["ready"]) == (port, "http:{port}")
+    assert plan["load"]["host"].startswith("http://localhost:{server.port}"), "the load follows a change of `port`"
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,9 @@ def test_a_host_need_not_be_an_http_url(
     script.write_text(text)
     write_plan(script, command, given, script.with_name("plan.toml"))
     _, plan, written = load_plan(str(script.with_name("plan.toml")))
-    assert (plan.load.host, tomllib.loads(written)["target"][0]["ready"]) == (host, f"tcp:{port}")
+    (target,) = tomllib.loads(written)["target"]
+    expected = ("tcp", port) if "{port}" in command else (f"tcp:{port}", None)
+    assert (plan.load.host, target["ready"], target.get("port")) == (host, *expected)
     assert "guess" not in written
 
 
