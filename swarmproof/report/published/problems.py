@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from swarmproof.core.listing import name_some
+from swarmproof.core.message import TRY
 from swarmproof.core.redaction.urls import without_path_tokens
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.table import KINDS, default_next_step, kind_of
@@ -47,8 +48,9 @@ class Problem:
 
     @property
     def next_step(self) -> str:
-        """The advice that fits every finding of its kind."""
-        return default_next_step(self.kind, self.effect) if self.effect in FAILING else ""
+        """The advice that fits every finding of its kind. Its commands lack the run's arguments."""
+        step = default_next_step(self.kind, self.effect) if self.effect in FAILING else ""
+        return step.replace(TRY, f"{TRY} with the run's script and host")
 
 
 def limit_text(result: LimitResult) -> str:
