@@ -148,7 +148,7 @@ def test_the_export_is_judged_in_the_same_way(tmp_path: Path) -> None:
     verdict_of(tmp_path / "good", *done, ([read("a", 1)], "final"))
     verdict_of(tmp_path / "bad", *done, ([read("a", 1, 2)], "final"))
     for name, verdict in (("good", VALID), ("bad", INVALID)):
-        (run,) = (path for path in (tmp_path / name).iterdir() if not path.is_symlink())
+        (run,) = (path for path in (tmp_path / name).iterdir() if path.is_dir() and not path.is_symlink())
         assert export(run, tmp_path / "history.jsonl") == (4, tmp_path / "history.jsonl")
         judged = judge_file(tmp_path / "history.jsonl")
         assert judged.taken_for == "JSON lines of swarmproof, list-append"

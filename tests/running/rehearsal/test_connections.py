@@ -5,7 +5,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from tests.support.leftovers import swarmproof
+from tests.support.real_runs import real_run
 
 USERS = 20
 HEAD = """
@@ -84,8 +84,8 @@ def test_finished_users_are_disconnected(tmp_path, script):
         server.open, server.counts = set(), []
         threading.Thread(target=server.serve_forever, daemon=True).start()
         host = f"http://127.0.0.1:{server.server_port}"
-        done = swarmproof("try", "script.py", "-H", host, f"--repeat={USERS}", directory=tmp_path, timeout_s=240)
+        done = real_run(tmp_path, "script.py", "-H", host, f"--repeat={USERS}", command="try", cap_s=240)
         server.shutdown()
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 0
     assert len(server.counts) >= USERS
     assert max(server.counts) < USERS / 2
