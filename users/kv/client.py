@@ -215,17 +215,15 @@ class KvClient(BaseClient):
         """Remove `key`. Returns the reply, or None if the write failed or its outcome is unknown."""
         return self._write(KvRequest(DELETE, key))
 
-    def get(
-        self, key: str, *, stale: bool = False, anywhere: bool | None = None, final: bool = False
-    ) -> KvReply | None:
+    def get(self, key: str, *, stale: bool = False, anywhere: bool = True, final: bool = False) -> KvReply | None:
         """Read `key`. Returns a reply whose `value` is None for an absent key, or None on failure.
 
-        `anywhere` asks a random node instead of the leader. That is the default, unless the store's replicas are
-        asynchronous and no claim is stated. `stale` accepts that node's local state, and exempts the read from the
-        checks. `final` marks it in the history as a final read.
+        `anywhere` asks a random node instead of the leader, unless the store's replicas are asynchronous and the run
+        neither states a claim nor has `--reads anywhere`. `stale` accepts a random node's local state, and exempts the
+        read from the checks. `final` marks it in the history as a final read.
         """
-        anywhere = not self.spares_replicas if anywhere is None else anywhere
-        return self._operate(KvRequest(GET, key, stale=stale), anywhere=anywhere or stale, final=final)
+        anywhere = stale or (anywhere and not self.spares_replicas)
+        return self._operate(KvRequest(GET, key, stale=stale), anywhere=anywhere, final=final)
 
     def read_at(self, node: Node, key: str) -> KvReply | None:
         """Read `key` once at `node`, outside the history and the statistics. Returns None if there was no reply."""

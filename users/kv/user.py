@@ -237,8 +237,7 @@ class KvUser(ProtocolUser):
             self.keys.saw(key, None)
 
     def __read(self, key: str) -> KvReply | None:
-        anywhere = self.__anywhere and not self.spares_replicas
-        return self.client.get(key, stale=random.random() < self.__stale_share, anywhere=anywhere)
+        return self.client.get(key, stale=random.random() < self.__stale_share, anywhere=self.__anywhere)
 
 
 def _by_number(nodes: Mapping[str, int]) -> dict[int, int]:
