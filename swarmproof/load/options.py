@@ -19,6 +19,7 @@ from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEO
 from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option
+from swarmproof.load.run_settings import ChoosesReads
 from swarmproof.load.startup.host_options import offer_further_hosts as offer_further_hosts  # noqa: PLC0414
 from swarmproof.load.startup.profiles import profile_of
 from swarmproof.load.startup.target_options import options_of_targets
@@ -258,10 +259,11 @@ OPTIONS |= {
         "help": "keys per requested user, such as 0.5 or 2; overrides --keys unless 0",
     },
     "reads": {
-        "choices": ["auto", "anywhere", "leader"],
-        "default": "auto",
+        "choices": ["anywhere", "leader"],
+        "default": "anywhere",
+        "action": ChoosesReads,
         "help": "where key-value reads are sent: to a random node, including followers, or to the leader; "
-        "auto is the leader if the replicas are asynchronous and no claim is stated, and otherwise anywhere",
+        "asynchronous replicas are read only if this option or a claim is given",
     },
     "read_back": {
         "type": whole(0, 1_000),

@@ -4,8 +4,9 @@ Locust sends the master's parsed options with every spawn message, so the settin
 worker therefore has them before its `test_start`, even if it joins late. A local runner uses them in the same way.
 """
 
+import argparse
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import Any, Final, Self
 
 _OPTION: Final = "swarmproof_run_settings"
@@ -54,8 +55,8 @@ class RunSettings:
     fast_requests: bool = False
     #: Whether the master has SWARMPROOF_NO_OPTIMIZATIONS.
     no_optimizations: bool = False
-    #: Whether the user has stated a claim. If not, `--reads auto` does not read asynchronous replicas.
-    has_claim: bool = False
+    #: Whether the user has stated a claim or given `--reads`. If not, asynchronous replicas are not read under load.
+    may_read_replicas: bool = False
     #: The mark under which the run is registered at each existing cluster, by the cluster's group.
     cluster_marks: Mapping[str, str] = field(default_factory=dict)
 
@@ -72,3 +73,11 @@ class RunSettings:
     def store(self, options: object) -> None:
         """Replace the settings in Locust's parsed options. Workers get them with the next spawn message."""
         vars(options).update(self.as_options())
+
+
+class ChoosesReads(argparse._StoreAction):
+    """Stores `--reads`, and notes that it was given: its value does not tell that from the default."""
+
+    def __call__(self, parser: Any, namespace: argparse.Namespace, values: Any, option_string: Any = None) -> None:
+        super().__call__(parser, namespace, values, option_string)
+        replace(RunSettings.of(namespace), may_read_replicas=True).store(namespace)

@@ -62,7 +62,7 @@ class KvUser(ProtocolUser):
     keyspace: ClassVar[str] = ""
     #: See `Store.run_mark`.
     run_mark: str = ""
-    #: Whether it reads only at the leader, because replicas may lag, no claim is stated, and `--reads` is `auto`.
+    #: Whether it reads only at the leader, because replicas may lag and neither a claim nor `--reads` is given.
     spares_replicas = False
     #: While `read_written` runs: the user that does the final reads, whichever class's method asks for them.
     _final_user: ClassVar[KvUser | None] = None
@@ -76,7 +76,7 @@ class KvUser(ProtocolUser):
         self.__payload_bytes: int = options.payload_bytes(parsed_options)
         self.__mix_was_chosen: bool = options.value(parsed_options, "mix") != DEFAULT_MIX
         self.__stale_share: float = options.value(parsed_options, "stale_reads") / 100
-        self.__anywhere: bool = options.value(parsed_options, "reads") != "leader"
+        self.__anywhere: bool = options.value(parsed_options, "reads") == "anywhere"
 
     @classmethod
     def store_group(cls, environment: Environment) -> str | None:

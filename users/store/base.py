@@ -110,7 +110,7 @@ class StoreBaseUser(KvUser):
         number = next(_numbers)
         self.is_patient = number * percent // 100 > (number - 1) * percent // 100
         target = self.address(self.environment)[0]
-        if options.value(parsed_options, "reads") == "auto" and not RunSettings.of(parsed_options).has_claim:
+        if not RunSettings.of(parsed_options).may_read_replicas:
             store = self if isinstance(self, Store) else target.scheme in load_schemes() and store_class(target.scheme)
             self.spares_replicas = bool(store and store.has_async_replicas)
         if self._has_mix:

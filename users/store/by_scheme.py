@@ -71,9 +71,8 @@ class SchemeStoreUser(StoreBaseUser):
             return client_at(self, target)
         kind = store_class(target.scheme)
         chosen = {name: options.value(self.environment.parsed_options, name) for name in kind.load_options}
-        if chosen.get("reads") == "auto":
-            can_choose = len(target.addresses) > 1 or kind.relays_reads  # a single node need not lead
-            chosen["reads"] = "leader" if self.spares_replicas and can_choose else "anywhere"
+        if "reads" in chosen and self.spares_replicas and (len(target.addresses) > 1 or kind.relays_reads):
+            chosen["reads"] = "leader"  # not at a single node, which need not lead
 
         def new_store(_: Any) -> Store:
             store = kind()

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from swarmproof.load.locust_adapter.parsers import actions_by_flag
 from swarmproof.load.own_options import PREFIX, is_own
+from swarmproof.load.run_settings import ChoosesReads
 
 #: Followed by the number of arguments after it that `pack` has made.
 _MARK: Final = "--plan-options="
@@ -70,7 +71,7 @@ def find_flag(parser: Any, name: str) -> str | None:
 
 def takes_one_value(action: argparse.Action) -> bool:
     """Whether a second use of the option replaces the first."""
-    return type(action) in (argparse._StoreAction, argparse._StoreTrueAction) and not action.nargs
+    return type(action) in (argparse._StoreAction, argparse._StoreTrueAction, ChoosesReads) and not action.nargs
 
 
 def spelled(flag: str, values: Sequence[str]) -> list[str]:

@@ -178,7 +178,7 @@ def install(
             settings.report_options(actions_by_flag(parser))
             set_defaults(parser, target_options or {})
             if has_claim:
-                parser.set_defaults(**RunSettings(has_claim=True).as_options())
+                parser.set_defaults(**RunSettings(may_read_replicas=True).as_options())
         options["env_vars"] = settings.environment(actions_of(parser), options.get("env_vars", os.environ))
         parser.set_defaults(run_planned=True)  # see `launch.is_planned`
         parsed, unknown = parse(parser, *arguments, **options)

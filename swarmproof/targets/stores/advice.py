@@ -22,8 +22,8 @@ LOST_UPDATE: Final = "lost update"
 # Transactions that only read, at a replica: each is a moment of the log, which need not fit the order of the others.
 REPLICA_READ: Final = "replica read"
 
-#: How a setting says that it is off; `auto` and `anywhere` do not keep reads at the leader.
-_OFF: Final = frozenset({"", "0", "no", "off", "false", "none", "auto", "anywhere"})
+#: How a setting says that it is off; `anywhere` is what reads are without one.
+_OFF: Final = frozenset({"", "0", "no", "off", "false", "none", "anywhere"})
 
 
 @dataclass(frozen=True, slots=True)

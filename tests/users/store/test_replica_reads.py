@@ -51,9 +51,7 @@ class Replicated(Consensus):
     ("store", "options", "reads_replica"),
     [
         (Replicated, {}, False),
-        (Replicated, {"reads": "auto"}, False),
-        (Replicated, {"reads": "anywhere"}, True),  # also what the web form sets
-        (Replicated, RunSettings(has_claim=True).as_options(), True),
+        (Replicated, RunSettings(may_read_replicas=True).as_options(), True),
         (Consensus, {}, True),
     ],
 )
@@ -69,15 +67,12 @@ def test_which_nodes_are_read(store, options, reads_replica) -> None:
     assert (requests.good["get"], requests.bad) == (2 * READS, {})
 
 
-@pytest.mark.parametrize("store", [Replicated, Consensus])
-def test_giving_the_default_that_the_help_shows_changes_nothing(store) -> None:
+@pytest.mark.parametrize("words", [[], ["--reads", "anywhere"]])
+def test_the_option_counts_only_if_it_is_given(words) -> None:
     parser = ArgumentParser()
     parser.add_argument("--reads", **OPTIONS["reads"])
-    replica, given = Counting(follows=True), parser.parse_args(["--reads", OPTIONS["reads"]["default"]])
-    with serving(replica, Counting()) as host, in_process(store, host, **vars(given)) as (user, _):
-        for _ in range(READS):
-            user.read_register()
-    assert bool(replica.reads) == (store is Consensus)
+    parsed = parser.parse_args(words)
+    assert (parsed.reads, RunSettings.of(parsed).may_read_replicas) == ("anywhere", bool(words))
 
 
 def test_a_leader_that_has_become_a_replica_is_no_longer_believed() -> None:

@@ -36,7 +36,7 @@ class Workload:
         self.user = user
         reads = options.value(user.environment.parsed_options, "reads")
         #: Whether reads go to any node, and not only to the leader.
-        self.anywhere: bool = reads != "leader" and not user.spares_replicas
+        self.anywhere: bool = reads == "anywhere" and not user.spares_replicas
 
     def finish(self, client: StoreClient, names: Sequence[str]) -> None:
         """Read the final state, usually with `read_at_all_nodes`. `names` are the keys of all recorded operations.
