@@ -99,7 +99,8 @@ def waiting_advice(contents: Contents) -> str:
 
 def _answers(contents: Contents) -> Iterator[Line]:
     decision, stored = contents.result.decision, contents.stored
-    yield "clients", clients_text(contents, decision.answers[REPLIES].value if decision else Value.NOT_ASKED)
+    replies = decision.answers[REPLIES].value if decision else Value.NOT_ASKED
+    yield "clients", clients_text(contents, replies, is_published=True)
     if decision is None:
         return
     losses = losses_by_check(contents, decision.answers[DATA].findings)

@@ -19,9 +19,9 @@ from swarmproof.report.topics.lowered_load import lowered_load_text, noun_for
 from swarmproof.report.topics.recovery import injected
 
 
-def clients_text(contents: Contents, replies: Value) -> str:
+def clients_text(contents: Contents, replies: Value, *, is_published: bool = False) -> str:
     """Such as `0 of 148 requests failed; no reply was wrong; GET / took up to 4.10 s during the fault`."""
-    connections = connections_summary(contents)
+    connections = connections_summary(contents, with_reasons=not is_published)
     if only_holds(contents.with_warm_up or contents.latency) and not contents.latency.responses():
         refused = contents.latency.count_in(Role.CONNECT, FAILED)
         parts = [connections, f"{some(refused, 'connection attempt')} failed" if refused else ""]

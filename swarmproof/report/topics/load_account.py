@@ -102,12 +102,12 @@ def often_cut_tasks(contents: Contents) -> list[str]:
     ]
 
 
-def connections_summary(contents: Contents) -> str:
+def connections_summary(contents: Contents, *, with_reasons: bool = True) -> str:
     """Sum up the connections if some users hold theirs or listen on them; otherwise ""."""
     latency = contents.with_warm_up or contents.latency
     connections = combined(latency.evidence.load.classes.values())
     is_tested = holding_classes(latency) or Role.PUSH in latency.evidence.roles.values()
-    return describe_connections(connections) if connections.opened and is_tested else ""
+    return describe_connections(connections, with_reasons=with_reasons) if connections.opened and is_tested else ""
 
 
 def account_lines(contents: Contents) -> Iterator[tuple[str, str]]:

@@ -9,6 +9,9 @@ import uuid
 import pytest
 
 from swarmproof.core.redaction.urls import without_path_tokens
+from swarmproof.judge.answers import Value
+from swarmproof.records.measurements.load_account import ClassAccount
+from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report import render_report
 from swarmproof.report.comparison.comparing import compare
@@ -19,6 +22,7 @@ from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import comparison_markdown, run_markdown, write_markdown
 from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind
 from swarmproof.report.text.printer import Printer
+from swarmproof.report.topics.clients import clients_text
 from tests.report import made
 from tests.stored.releases import DATA, FIRST, Release
 from tests.support.components import require
@@ -52,6 +56,17 @@ def console_after_publishing(run):
 @pytest.mark.parametrize("make", [made.invalid_run, made.broken_replies_run, made.without_effect_run])
 def test_no_sentence_of_a_verdict_is_published(tmp_path, make):
     assert CANARY in console_after_publishing(make(tmp_path))
+
+
+def test_a_dropped_connection_is_published_with_its_code_but_not_the_servers_reason(tmp_path):
+    contents = read_contents(made.broken_replies_run(tmp_path))
+    drops = [[4403, f"{CANARY} is banned", 1, 2], [4403, "erika left", 1, 1], [None, f"error: {CANARY}", 1, 1]]
+    account = contents.latency.evidence.load.classes["Listener"] = ClassAccount()
+    account.connections.add({"opened": {0: 5}, "drops": drops}, 0)
+    contents.latency.evidence.roles["ws news"] = Role.PUSH
+    assert CANARY in clients_text(contents, Value.YES)
+    assert "erika" not in run_markdown(contents) + render_junit(contents)
+    assert "4 dropped (3 × code 4403)" in run_markdown(contents)
 
 
 @pytest.mark.extended_except(FIRST.commit)

@@ -50,6 +50,15 @@ def drop_counts(connections: ConnectionAccount) -> list[tuple[DropCause, int]]:
     return Counter({cause: seconds.total() for cause, seconds in connections.drops.items()}).most_common()
 
 
+def _code_counts(connections: ConnectionAccount) -> list[tuple[DropCause, int]]:
+    """As `drop_counts`, but by close code alone. Drops without one are left out."""
+    counts = Counter[DropCause]()
+    for cause, count in drop_counts(connections):
+        if cause.code is not None:
+            counts[DropCause(cause.code, "")] += count
+    return counts.most_common()
+
+
 def connection_figures(connections: ConnectionAccount) -> dict[str, Any]:
     """Return the entry `connections` of a class in verdict.json."""
     return {
@@ -65,13 +74,14 @@ def connection_figures(connections: ConnectionAccount) -> dict[str, Any]:
     }
 
 
-def describe_connections(connections: ConnectionAccount, causes_named: int = 2) -> str:
-    """Such as `5 connections held, 13 dropped (13 × code 4403 token expired)`."""
+def describe_connections(connections: ConnectionAccount, causes_named: int = 2, *, with_reasons: bool = True) -> str:
+    """Such as `5 connections held, 13 dropped (13 × code 4403 token expired)`. A reason may be the server's text."""
     text = f"{plural(connections.held, 'connection')} held"
     if (peak := peak_open(connections)) < connections.held:
         text += f" (up to {grouped(peak)} at once)" if peak else " (each for under a second)"
-    causes = [redact(f"{grouped(count)} × {cause}") for cause, count in drop_counts(connections)]
-    dropped = grouped(connections.dropped.total())
-    text += f", {dropped} dropped ({name_some(causes, causes_named)})" if causes else ", none dropped"
+    counts = drop_counts(connections) if with_reasons else _code_counts(connections)
+    causes = [redact(f"{grouped(count)} × {cause}") for cause, count in counts]
+    text += f", {grouped(connections.dropped.total()) if connections.drops else 'none'} dropped"
+    text += f" ({name_some(causes, causes_named)})" * bool(causes)
     abandoned = connections.abandoned.total()
     return f"{text}, {grouped(abandoned)} given up by the client" if abandoned else text
