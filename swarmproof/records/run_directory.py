@@ -171,9 +171,14 @@ def _without_secrets(facts: Any) -> Any:
     return redact_data(facts)
 
 
+def is_stream(path: Path) -> bool:
+    """Whether it must not be replaced by a file, like a pipe or /dev/stdout. Files in /dev/shm are ordinary."""
+    return path.parent in (Path("/dev"), Path("/dev/fd")) or (path.exists() and not path.is_file())
+
+
 def write_atomically(path: Path, text: str, *more: str) -> None:
-    if path.is_relative_to("/dev") or (path.exists() and not path.is_file()):
-        with path.open("a", encoding="utf-8") as file:  # /dev/stdout, or a pipe: not to be replaced by a file
+    if is_stream(path):
+        with path.open("a", encoding="utf-8") as file:
             file.writelines((text, *more))
         return
     handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")

@@ -21,7 +21,7 @@ from typing import Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.portable import system
-from swarmproof.records.run_directory import RUN_JSON, RunDirectory
+from swarmproof.records.run_directory import RUN_JSON, RunDirectory, is_stream
 from swarmproof.records.storage.locking import locked
 
 EARLIER: Final = "earlier"
@@ -72,7 +72,7 @@ def write_output[Result](path: Path, write: Callable[[Path], Result]) -> tuple[R
 
     Errors: OSError.
     """
-    if path.is_relative_to("/dev") or (path.exists() and not path.is_file()):  # such as /dev/stdout, or a pipe
+    if is_stream(path):
         return write(path), None
     path = path.resolve()
     with replacing(path.parent, keeps=(path.parent / RUN_JSON).exists()) as new:

@@ -3,9 +3,13 @@
 import errno
 import os
 import shutil
+import tempfile
+from functools import partial
+from pathlib import Path
 
 import pytest
 
+from swarmproof.records.run_directory import RunDirectory, write_atomically
 from swarmproof.records.storage.replacing import Kept, replacing, set_aside, write_output
 
 
@@ -77,3 +81,22 @@ def test_a_directory_is_set_aside_whole(tmp_path):
     (tmp_path / "run/a").write_text("1")
     assert set_aside(tmp_path, ["run", "absent"]) == Kept(tmp_path / "earlier/1", ("run",))
     assert files_in(tmp_path) == {"earlier/1/run/a": "1"}
+
+
+@pytest.mark.skipif(not os.access("/dev/shm", os.W_OK), reason="needs /dev/shm")
+def test_a_run_in_shared_memory_has_ordinary_files():
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        run = RunDirectory(Path(folder))
+        for version in (1, 2):
+            run.write_json("run.json", {"version": version})
+        assert run.read_json("run.json") == {"version": 2}
+        _, kept = write_output(run.file("run.json"), lambda draft: draft.write_text("{}"))
+        assert kept.names == ("run.json",)
+
+
+@pytest.mark.skipif(not os.path.isdir("/dev/fd"), reason="needs /dev/fd")
+def test_the_file_behind_a_descriptor_is_not_replaced(tmp_path):
+    with (tmp_path / "log").open("a") as file:
+        for text in "12":
+            write_output(Path(f"/dev/fd/{file.fileno()}"), partial(write_atomically, text=text))
+    assert files_in(tmp_path) == {"log": "12"}
