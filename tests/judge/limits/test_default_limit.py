@@ -172,6 +172,11 @@ def test_the_advice_of_other_checks_accepts_no_other_route(observe):
         ("fail_ratio{class:Shopper, /pay} < 90%", False),
         ("fail_ratio{/page} < 90%", False),
         ("fail_ratio{/typo} < 90%", False),
+        ("fail_ratio > 0%", False),
+        ("fail_ratio{/pay} >= 0.5%", False),
+        ("fail_ratio >= 1%", "absent"),
+        ("fail_ratio{/pay} > 40%", True),
+        ("fail_ratio{/page} > 40%", False),
         ("unknown_ratio < 90%", False),
         ("p95 < 1s", False),
     ],
@@ -179,6 +184,14 @@ def test_the_advice_of_other_checks_accepts_no_other_route(observe):
 def test_a_limit_of_the_user_replaces_it_for_its_own_requests(limit, holds):
     shop = Shop().send("POST /pay", 60).send("POST /pay", 60, sender="Admin").fail("POST /pay", 60, sender="Admin")
     assert default_of(shop, limit) == holds
+
+
+@pytest.mark.parametrize(
+    ("limit", "failed", "verdict"),
+    [("fail_ratio > 0%", 600, "missed"), ("fail_ratio > 0%", 1, "valid"), ("fail_ratio{/pay} > 90%", 600, "valid")],
+)
+def test_a_lower_limit_accepts_only_the_failures_that_it_demands(limit, failed, verdict):
+    assert assessed(Shop().send("POST /pay", 5).fail("POST /pay", failed).store(), limit).verdict == verdict
 
 
 @pytest.mark.parametrize(

@@ -89,7 +89,7 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     """Return None if no request is left for it. `declared` are the user's limits on `fail_ratio`."""
     if case.latency is None:
         return None
-    store, sources = case.latency.measured(), uncovered_requests(case, case.latency, declared)
+    store, sources = case.latency.measured(), uncovered_requests(case, case.latency, filter(_replaces_it, declared))
     overall = _judged(case, store, "", sources, 0)
     if not (overall.counts.requests or overall.why):
         return None
@@ -102,6 +102,11 @@ def evaluate_default(case: Case, declared: Iterable[Limit]) -> Result | None:
     allowance = "" if _LIMIT.holds(overall.counts.share) else ", which one failure does not miss"
     text = f"{_describe(overall, store)}, and the default limit is {_LIMIT}{allowance}"
     return Result(overall.counts.share, True, Message(f"{text}; a threshold on fail_ratio replaces it"))
+
+
+def _replaces_it(limit: Limit) -> bool:
+    """A lower limit accounts for no failures, unless it demands more of them than the default allows."""
+    return limit.is_upper or not _LIMIT.holds(limit.value)
 
 
 def _judged_parts(
