@@ -8,6 +8,7 @@ The new files are written in full, and the old ones are kept, before anything is
 nothing. A file whose new version is the same is left alone.
 """
 
+import errno
 import filecmp
 import os
 import shutil
@@ -62,7 +63,7 @@ def replacing(folder: Path, *, keeps: bool = True) -> Iterator[Replacement]:
             for name in changed:
                 if (folder / name).is_file():
                     shutil.copymode(folder / name, written[name])
-                system.when_unused(partial(os.replace, written[name], folder / name))
+                _move(written[name], folder / name)
             for name in removed:
                 (folder / name).unlink(missing_ok=True)
 
@@ -75,7 +76,13 @@ def write_output[Result](path: Path, write: Callable[[Path], Result]) -> tuple[R
     if is_stream(path):
         return write(path), None
     path = path.resolve()
-    with replacing(path.parent, keeps=(path.parent / RUN_JSON).exists()) as new:
+    is_in_run = (path.parent / RUN_JSON).exists()
+    if not is_in_run and path.is_file() and not os.access(path.parent, os.W_OK):
+        with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as drafts:
+            result = write(draft := Path(drafts, path.name))
+            shutil.copyfile(draft, path)
+        return result, None
+    with replacing(path.parent, keeps=is_in_run) as new:
         result = write(new.drafts.file(path.name))
     return result, new.kept
 
@@ -92,6 +99,16 @@ def set_aside(folder: Path, names: Iterable[str], *, under: Path | None = None) 
     for name in present:
         system.when_unused(partial(os.rename, folder / name, kept.folder / name))
     return kept
+
+
+def _move(draft: Path, file: Path) -> None:
+    """A bind-mounted file can only be overwritten. Its kept version is a copy, since no hard link crosses a mount."""
+    try:
+        system.when_unused(partial(os.replace, draft, file))
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        shutil.copyfile(draft, file)
 
 
 def _is_same(file: Path, draft: Path) -> bool:

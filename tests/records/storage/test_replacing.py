@@ -75,6 +75,24 @@ def test_a_named_file_keeps_its_link_and_mode_and_is_kept_only_in_a_run(tmp_path
     assert files_in(kept.folder) == {"file": "22"}
 
 
+@pytest.mark.parametrize("obstacle", ["closed folder", "bind mount"])
+def test_a_file_that_cannot_be_replaced_is_overwritten_with_a_whole_draft(tmp_path, monkeypatch, obstacle):
+    def busy(*_):
+        raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
+
+    (file := tmp_path / "file").write_text("old")
+    inode = file.stat().st_ino
+    if obstacle == "bind mount":
+        monkeypatch.setattr(os, "replace", busy)
+    else:  # no mode keeps root out
+        monkeypatch.setattr(os, "access", lambda path, _: path != tmp_path.resolve())
+    with pytest.raises(OSError, match="space"):
+        write_output(file, lambda draft: refuse(draft.write_text("half")))
+    assert files_in(tmp_path) == {"file": "old"}
+    assert write_output(file, lambda draft: draft.write_text("22")) == (2, None)
+    assert (files_in(tmp_path), file.stat().st_ino) == ({"file": "22"}, inode)
+
+
 def test_a_directory_is_set_aside_whole(tmp_path):
     assert set_aside(tmp_path, ["run"]) is None
     (tmp_path / "run").mkdir()
