@@ -66,9 +66,14 @@ class Originals:
             yield
         except OSError as error:
             cause = f"{error.strerror or error}{f': {error.filename}' if error.filename else ''}"
+            step = (
+                "choose an --out with room for it"
+                if error.errno in (errno.ENOSPC, errno.EDQUOT)
+                else "check that you can read all of it and write to the run directory"
+            )
             raise NotKept(
                 f"{self.folder} was not damaged, because no copy of it could be kept ({cause}); "
-                "choose an --out with room for it, or test on data in {data}"
+                f"{step}, or test on data in {{data}}"
             ) from error
 
     def _make(self) -> Path:
@@ -100,9 +105,13 @@ class Originals:
             with contextlib.suppress(FileNotFoundError):
                 if not stat.S_ISDIR((status := path.lstat()).st_mode):
                     yield path, status
-                elif not self.is_of_a_run(path):
+                elif not (self.is_of_a_run(path) or self._is_of_the_volume(path)):
                     yield from self._entries(path)
         yield folder, folder.stat()
+
+    def _is_of_the_volume(self, path: Path) -> bool:
+        """The root of a volume has a folder for `fsck`. A fault cannot damage it either, if it cannot be read."""
+        return path == self.folder / "lost+found" and not os.access(path, os.R_OK | os.X_OK)
 
     def is_of_a_run(self, path: Path) -> bool:
         """Whether a path of the data folder is among this run's records, or in the copy of an earlier run."""

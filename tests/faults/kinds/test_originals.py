@@ -1,5 +1,6 @@
 """A fault keeps a copy of a data folder that the run did not create, before it damages anything there."""
 
+import errno
 import os
 import shutil
 import signal
@@ -14,6 +15,7 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.running.search.disk_limit import DiskLimit
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context
+from swarmproof.targets.originals import NotKept, Originals
 from tests.support.components import require_disks
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
@@ -120,6 +122,33 @@ def test_a_copy_that_fails_refuses_the_fault(kind, disk, *, db, run, strike, mon
     record, _ = strike(kind, disk=disk)
     assert (record.took_effect, contents(db), run.originals) == (False, FILES, [])
     assert "no copy of it could be kept" in record.error
+
+
+@pytest.mark.parametrize("name", ["lost+found", "old/lost+found", "private"])
+def test_only_the_volumes_own_folder_may_be_unreadable(name, db, run, monkeypatch) -> None:
+    (closed := db / name).mkdir()
+    iterdir = Path.iterdir
+
+    def entries(path):  # no mode keeps root out
+        if path == closed:
+            raise OSError(errno.EACCES, "Permission denied", str(path))
+        return iterdir(path)
+
+    monkeypatch.setattr(Path, "iterdir", entries)
+    monkeypatch.setattr(os, "access", lambda path, _: path != closed)
+    originals = Originals(db, run.nodes_dir / "app")
+    if name == "lost+found":
+        assert contents(originals.keep()) == FILES
+    else:
+        with pytest.raises(NotKept, match="can read") as refusal:
+            originals.keep()
+        assert "--out" not in str(refusal.value)
+
+
+def test_a_lack_of_room_names_the_option(db, run, monkeypatch) -> None:
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=100))
+    with pytest.raises(NotKept, match="--out"):
+        Originals(db, run.nodes_dir / "app").check()
 
 
 def test_the_runs_own_folder_is_not_copied_and_no_link_is_followed_out_of_it(db, run, strike) -> None:
