@@ -74,7 +74,7 @@ class Cluster:
         self.nodes = [Node(endpoint.address, connect(endpoint)) for endpoint in endpoints]
         # Users start at different nodes, so that a cluster without a known leader is asked evenly.
         self.leader: Node | None = None
-        #: Whether it has several nodes, and one that was connected to has `Store.has_async_replicas`.
+        #: Whether reads can reach several nodes, and one that was connected to has `Store.has_async_replicas`.
         self.has_async_replicas = False
         self._rotation = NodeChoice(self.nodes)
 

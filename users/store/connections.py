@@ -104,7 +104,8 @@ class Connections:
                     raise TypeError("connect() returned no connection")
                 self._stores[node] = store
                 tells = self._ask_standing(node, store)
-            self._cluster.has_async_replicas |= store.has_async_replicas and len(self._cluster.nodes) > 1
+            reaches_several = len(self._cluster.nodes) > 1 or store.relays_reads
+            self._cluster.has_async_replicas |= store.has_async_replicas and reaches_several
             self._prepare(node, store)
             if not tells:
                 is_reading = True

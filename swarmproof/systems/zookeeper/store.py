@@ -36,6 +36,7 @@ ATTEMPTS: Final = 20
 # The upper half of a change's number counts the leaders.
 EPOCH_BITS: Final = 32
 
+_NO_QUORUM: Final = "not currently serving requests"
 _MODE: Final = re.compile(r"^Mode: (\w+)$", re.MULTILINE)
 _ZXID: Final = re.compile(r"^Zxid: 0x([0-9a-f]+)$", re.MULTILINE)
 
@@ -167,7 +168,14 @@ class ZooKeeperStore(Store):
 
     def standing(self) -> Standing | None:
         """Only for reads at the leader. Otherwise clients write at any server, as applications do."""
-        return _parse_standing(server_status(self._node)) if self.reads == "leader" else None
+        if self.reads != "leader":
+            return None
+        status = ""
+        with suppress(ConnectionResetError):  # a proxy may pass sessions only
+            status = server_status(self._node)
+        if not _MODE.search(status) and _NO_QUORUM not in status:
+            raise ConnectionError("srvr did not tell who leads; if that command is disabled, add -o reads=anywhere")
+        return _parse_standing(status)
 
     def _change(self, key: str, new: Callable[[bytes | None], bytes | None]) -> bool:
         """Write what `new` makes of the value, if nobody wrote in between; False when that is None."""

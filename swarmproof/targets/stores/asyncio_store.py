@@ -24,6 +24,7 @@ class AsyncioStore(Store):
         self._store = store
         self._wait_for = wait_for
         self.lease_s, self.has_async_replicas = store.lease_s, store.has_async_replicas
+        self.relays_reads = store.relays_reads
 
     def connect(self, node: Node) -> Any:
         connection = self._store.connection = self._wait(self._store.connect, node)

@@ -118,7 +118,7 @@ class Store:
     #: node that `standing` shows to lead.
     has_async_replicas: bool = False
     # Whether a node may pass a read on to any other, so that even a host with one address leads to replicas.
-    relays_reads: ClassVar[bool] = False
+    relays_reads: bool = False
     #: Set on the connections of the final reads, for a store that has a more reliable way to read.
     reads_are_final: bool = False
     #: The seconds after which a lock from `acquire` expires; `math.inf` if it never does. None means the same

@@ -4,12 +4,15 @@ import shutil
 import subprocess
 from argparse import ArgumentParser
 from contextlib import ExitStack
+from unittest.mock import Mock
 
 import pytest
 
 from swarmproof.judge.read_back import REPLICAS_NOT_READ
 from swarmproof.load.options import OPTIONS
+from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.load.run_settings import RunSettings
+from swarmproof.systems.zookeeper import store as zookeeper
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.store import Standing
@@ -87,6 +90,50 @@ def test_a_host_of_replicas_alone_is_still_read() -> None:
     with serving(Counting(follows=True), Counting(follows=True)) as host, in_process(Replicated, host) as (user, told):
         user.read_register()
     assert (told.good["get"], told.bad) == (1, {})
+
+
+class Relaying(Replicated):
+    """Like the store of NATS, it runs on an asyncio loop."""
+
+    relays_reads = True
+
+    def connect(self, node):
+        return object()
+
+    async def standing(self):
+        return Standing(True, 1, 0)
+
+    def get(self, key):
+        return None
+
+
+@pytest.mark.parametrize(("store", "has_replicas"), [(Relaying, True), (Replicated, False)])
+def test_one_address_has_unread_replicas_if_its_node_relays_reads(store, has_replicas) -> None:
+    with serving(Counting()) as host, in_process(store, host) as (user, _):
+        user.read_register()
+        assert (user.spares_replicas, user.client.cluster.has_async_replicas) == (True, has_replicas)
+
+
+@pytest.mark.parametrize(
+    ("answer", "is_advised"),
+    [
+        ("srvr is not executed because it is not in the whitelist.\n", True),
+        ("", True),
+        (ConnectionResetError(), True),
+        ("This ZooKeeper instance is not currently serving requests\n", False),
+    ],
+)
+def test_zookeeper_without_srvr_names_the_option(monkeypatch, answer, is_advised) -> None:
+    monkeypatch.setattr(zookeeper, "open_session", Mock())
+    monkeypatch.setattr(zookeeper, "server_status", Mock(side_effect=[answer, "Zxid: 0x100000002\nMode: leader\n"]))
+    store = zookeeper.ZooKeeperStore()
+    store.connect(Mock(database=""))
+    assert store.standing() is None
+    store.reads = "leader"
+    with pytest.raises(ConnectionError) as failure:
+        store.standing()
+    assert ("-o reads=anywhere" in servers_words(str(failure.value))) == is_advised
+    assert store.standing().leads
 
 
 @pytest.mark.extended
