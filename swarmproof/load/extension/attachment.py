@@ -45,7 +45,6 @@ from swarmproof.load.locust_adapter.late_join import before_worker_connects, hol
 from swarmproof.load.locust_adapter.listeners import listeners_of, prepend_listener
 from swarmproof.load.locust_adapter.locust_csv import escape_locust_csv
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
-from swarmproof.load.locust_adapter.membership.forks import end_forks_with_parent
 from swarmproof.load.locust_adapter.parsers import decode_config_files
 from swarmproof.load.locust_adapter.runners import keep_monitor_running
 from swarmproof.load.measuring import busy_poll
@@ -149,7 +148,6 @@ hold_spawning_until_init()
 before_worker_connects(prepare_worker)
 escape_locust_csv()
 interrupt_in_main_greenlet()
-end_forks_with_parent()
 add_own_options(_add_options)
 keep_monitor_running()
 wrap_connects()
