@@ -204,6 +204,8 @@ class ResolvedPlan:
         if load.is_built_in and (options := MULTI_TARGET.get(load.locustfile)):
             given = self._given_options
             return describe_hosts({name: str(given[key_of(name)]) for name in options if key_of(name) in given})
+        if self._imported and self._imported.script_host and not self.plan.target:
+            return describe_hosts({"": self._imported.script_host})
         hosts, chosen = self._imported.hosts if self._imported else {}, self.launch.classes
         return describe_hosts({name: host for name, host in hosts.items() if not chosen or name in chosen})
 

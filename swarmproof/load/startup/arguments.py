@@ -113,6 +113,8 @@ class LocustfileInfo:
     unused_load: str = ""
     #: The fields of the script's `Selectable`.
     selectable: Mapping[str, Any] = field(default_factory=dict)
+    #: The LOCUST_HOST that the import has set, as by loading a .env file. It replaces `hosts`.
+    script_host: str = ""
 
     @property
     def has_shape(self) -> bool:
@@ -147,9 +149,14 @@ class ArgumentMistake(Exception):
     """The command line is invalid. The message is one sentence for the user."""
 
 
-def sort_arguments(question: Question, parser: Any, user_classes: Collection[str]) -> Answer:
-    """Check and sort the command line. Raises ArgumentMistake, and whatever `parser.error` raises."""
-    return _Sorter(question, parser).sort(user_classes)
+def sort_arguments(
+    question: Question, parser: Any, user_classes: Collection[str], *, ignores_run_time: bool = False
+) -> Answer:
+    """Check and sort the command line. Raises ArgumentMistake, and whatever `parser.error` raises.
+
+    `ignores_run_time`: whether the locustfile has a load shape that does not use Locust's run time.
+    """
+    return _Sorter(question, parser).sort(user_classes, ignores_run_time=ignores_run_time)
 
 
 class _Splitter(argparse.ArgumentParser):
@@ -183,7 +190,7 @@ class _Sorter:
         self._translated: list[str] = []
         self._positional: list[str] = []
 
-    def sort(self, user_classes: Collection[str]) -> Answer:
+    def sort(self, user_classes: Collection[str], *, ignores_run_time: bool) -> Answer:
         words = self._question.words
         cut = words.index("--") if "--" in words else len(words)
         self._split(words[:cut], self._run_flags())
@@ -199,6 +206,8 @@ class _Sorter:
         taken.pop("locustfile", None)  # the run's first line names it
         if not parsed.host:  # an empty variable, as in a CI job, leaves the classes their hosts
             taken.pop("host", None)
+        if ignores_run_time and taken.pop("run-time", None):  # as the plan's run time, it would end the shape
+            parsed.run_time = None
         _check_load(parsed, taken)
         answer.launch["from_settings"] = taken
         answer.for_run = self._translate(parsed)  # first: what was typed takes precedence over Locust's defaults

@@ -88,6 +88,12 @@ class Settings:
         self._is_complete = False
         self._options: list[str] = []
 
+    @property
+    def script_host(self) -> str:
+        """The LOCUST_HOST that the script has set itself; "" if it has set none."""
+        host = os.environ.get(_HOST_VARIABLE, "")
+        return "" if host == self._inherited_host else host
+
     def leave_to_script(self, actions: Mapping[str, Any]) -> None:
         """A setting such as `rate` applies after all if the locustfile defines that option."""
         taken = {name for name in NOT_LOCUSTS if f"--{name}" in actions and not is_own(actions[f"--{name}"])}

@@ -62,6 +62,16 @@ PLAN = '[load]\nlocustfile = "locustfile.py"\nrun_time = "2s"\n'
 TARGET = '[[target]]\nkind = "command"\ncommand = {}\n'
 STARTED = TARGET.format(json.dumps([sys.executable, "-m", "http.server", "-b", "127.0.0.1", "{port}"]))
 NO_ADMIN = 'config-users = {"user_class_name": "Admin", "weight": 0}\n'
+SHAPE = """
+from locust import LoadTestShape
+
+
+class Steps(LoadTestShape):
+    use_common_options = {}
+
+    def tick(self):
+        return (2, 2) if self.get_run_time() < 3 else None
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -162,6 +172,35 @@ def test_unset_values_keep_their_defaults(words, users, spawn_rate, monkeypatch)
     write("pyproject.toml", '[tool.locust]\nrun-time = "2s"\n')
     request = request_of(*words)
     assert (load_of(request), [*request.launch.from_settings]) == ((None, users, spawn_rate, 2), ["run-time"])
+
+
+@pytest.mark.extended_except("ignored")
+@pytest.mark.parametrize(
+    ("uses_options", "words", "run_time"),
+    [(False, [], None), (False, ["-f"], None), (False, ["-t2s"], 2), (False, ["-t2s", "-f"], 2), (True, [], 7)],
+    ids=["ignored", "f", "typed", "typed with f", "used"],
+)
+def test_a_shape_gets_the_run_time_of_the_settings_only_if_it_uses_it(uses_options, words, run_time):
+    write("locustfile.py", SCRIPT.format(url=URL) + SHAPE.format(uses_options))
+    write("locust.conf", CONF)
+    request = request_of(*words, "locustfile.py")
+    assert load_of(request) == (f"{URL}/staging", 3, 5, run_time)
+    assert ("run-time" in request.launch.from_settings) == uses_options
+
+
+@pytest.mark.extended_except("set")
+@pytest.mark.parametrize(
+    ("variable", "words", "line"),
+    [
+        (f"{URL}/staging", [], f"{URL}/staging"),
+        (f"{URL}/staging", ["-H", f"{URL}/typed"], f"{URL}/typed"),
+        ("", [], f"{URL}/production for Buyer; {URL}/admin for Admin"),
+    ],
+    ids=["set", "typed", "empty"],
+)
+def test_the_destination_is_the_host_that_the_script_sets_on_import(variable, words, line):
+    write("locustfile.py", f"import os\nos.environ['LOCUST_HOST'] = {variable!r}\n" + SCRIPT.format(url=URL))
+    assert request_of("locustfile.py", *words).resolved.destination == line
 
 
 @pytest.mark.extended

@@ -69,7 +69,8 @@ def _inspect(question: Question) -> dict[str, Any]:
     from swarmproof.load.startup.selector_check import selectable_in
     from swarmproof.load.startup.used_files import FEED_FILES, UsedFiles
 
-    install(_Settings(question))
+    settings = _Settings(question)
+    install(settings)
     if question.is_built_in:
         load_without_working_directory()
     first_parser = argument_parser.get_empty_argument_parser(add_help=False)
@@ -87,7 +88,11 @@ def _inspect(question: Question) -> dict[str, Any]:
     parser = argument_parser.get_parser()
     if log.unhandled_greenlet_exception:  # a listener has raised, and its traceback is in the log
         sys.exit(1)
-    answer = sort_arguments(question, parser, user_classes) if question.checks_words else Answer()
+    shape = next(iter(shapes.values()), None)  # Locust runs the first
+    ignores_run_time = shape is not None and not shape.use_common_options
+    answer = Answer()
+    if question.checks_words:
+        answer = sort_arguments(question, parser, user_classes, ignores_run_time=ignores_run_time)
     answer.locustfiles = ",".join(names)
     answer.defines = LocustfileInfo(
         user_classes=list(user_classes),
@@ -102,6 +107,7 @@ def _inspect(question: Question) -> dict[str, Any]:
         declared=[inspected_class(user_class).to_json() for user_class in user_classes.values()],
         unused_load=why_load_is_unused(user_classes.values()),
         selectable=asdict(selectable_in(user_classes.values(), shapes)),
+        script_host=settings.script_host,
     )
     answer.follows_rate, answer.shapes = answer.defines.follows_rate, list(shapes)
     return {"answer": asdict(answer), "files": files}
