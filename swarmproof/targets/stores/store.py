@@ -117,7 +117,7 @@ class Store:
     #: Whether replicas may lag behind the leader by design. If so, and no claim is stated, the load reads only at the
     #: node that `standing` shows to lead.
     has_async_replicas: bool = False
-    # Whether a node may pass a read on to any other, so that even a host with one address leads to replicas.
+    #: Whether a node may pass a read on to any other, so that even a host with one address leads to replicas.
     relays_reads: bool = False
     #: Set on the connections of the final reads, for a store that has a more reliable way to read.
     reads_are_final: bool = False

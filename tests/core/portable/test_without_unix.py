@@ -36,7 +36,7 @@ GUARDED = {
     "load/locust_adapter/fast_requests/pools.py": {"select.POLLIN"},
     "load/locust_adapter/http_clients/hidden_failures.py": {"import fcntl"},
     "load/locust_adapter/http_clients/unread_replies.py": {"select.POLLIN"},
-    "load/locust_adapter/membership/departure.py": {"os.kill"},
+    "load/locust_adapter/membership/forks.py": {"os.kill", "os.WNOHANG", "signal.SIGKILL"},
     "load/timing/due_timer.py": {"os.O_CLOEXEC", "os.O_NONBLOCK"},
     "protocols/websocket.py": {"os.register_at_fork"},
     "records/tracking/peer_watch.py": {"select.POLLIN"},
