@@ -66,8 +66,10 @@ def test_pages_show_a_slow_start_and_build_no_parser_during_the_test(ui: Any, tm
     assert page()["state"] == ui.send("GET", "/stats/requests").json()["state"] == "spawning"
     (tmp_path / "go").touch()
     wait_until(lambda: len(ui.send("GET", "/stats/requests").json()["errors"]) > 50, "failures", WITHIN_S)
-    for path in ("/stats/requests", "/stats/failures/csv", "/stats/report", "/swarmproof/live", "/metrics"):
+    for path in ("/stats/requests", "/stats/failures/csv", "/stats/report", "/swarmproof/live"):
         assert set(re.findall(r"access_token=(\*\*\*|Canary)", ui.send("GET", path).text)) == {"***"}, path
+    metrics = ui.send("GET", "/metrics").text
+    assert ("swarmproof_errors_total{" in metrics, "access_token" in metrics) == (True, False)
     assert ui.send("GET", "/swarmproof/form").ok
     assert ui.send("POST", "/swarm", data={"user_count": 2, "spawn_rate": 9, "parsers": before}).ok
     assert parsers() == before
