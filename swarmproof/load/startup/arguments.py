@@ -206,7 +206,8 @@ class _Sorter:
         taken.pop("locustfile", None)  # the run's first line names it
         if not parsed.host:  # an empty variable, as in a CI job, leaves the classes their hosts
             taken.pop("host", None)
-        if ignores_run_time and taken.pop("run-time", None):  # as the plan's run time, it would end the shape
+        if ignores_run_time and "run-time" in taken:  # as the plan's run time, it would end the shape
+            del taken["run-time"]
             parsed.run_time = None
         _check_load(parsed, taken)
         answer.launch["from_settings"] = taken
