@@ -73,11 +73,11 @@ def in_the_second_run(script):
     return f"case {{data}} in */002-*) {script};; esac"
 
 
-UNWRITABLE_REPORT = in_the_second_run("mkdir {data}/../../../report.html")
+UNWRITABLE_FILE = in_the_second_run("mkdir {data}/../../../records.json")
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("script", [UNWRITABLE_REPORT, in_the_second_run("exit 1")], ids=["unwritable", "no start"])
+@pytest.mark.parametrize("script", [UNWRITABLE_FILE, in_the_second_run("exit 1")], ids=["unwritable", "no start"])
 def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
     done = real_run(tmp_path, plan_with(tmp_path, script), "--repeat", "3", "-t", "2s", rate=None)
     result = summary_in(tmp_path)
@@ -96,7 +96,7 @@ def test_a_harness_error_stops_repeat_and_is_no_sample(tmp_path, script):
 @pytest.mark.extended
 @pytest.mark.parametrize("words", [("explore",), ("capacity", "--threshold", "p99 < 1s")], ids=lambda words: words[0])
 def test_a_harness_error_stops_a_search(tmp_path, words):
-    result = command(tmp_path, words[0], plan_with(tmp_path, UNWRITABLE_REPORT), *words[1:])
+    result = command(tmp_path, words[0], plan_with(tmp_path, UNWRITABLE_FILE), *words[1:])
     assert (result["exit_code"], result["ending"], len(result["runs"])) == (3, "error", 2)
     assert len(result.get("rows") or result["steps"]) == 1
 

@@ -166,7 +166,7 @@ def test_a_missing_permission_is_named(address: str, login: str, cause: str) -> 
 def test_a_run_that_may_not_read_directly_is_refused(address: str, tmp_path: Path) -> None:
     url = f"nats://indirect:pw@{address}"
     before = _streams(url)
-    done = swarmproof("run", "store", "--host", url, "-u", "1", "-t", "2s", directory=tmp_path)
+    done = swarmproof("run", "store", "--host", url, "-u", "1", "-t", "2s", "-o", "reads=anywhere", directory=tmp_path)
     assert (done.returncode, "$JS.API.DIRECT" in done.stderr.upper()) == (3, True), done.stdout + done.stderr
     assert _streams(url) == before
 
