@@ -137,10 +137,11 @@ lint: setup
 	@PATH=$(BIN):$$PATH $(BIN)/lint-imports
 	@$(BIN)/python -m scripts.privacy
 	@$(BIN)/python -m scripts.decisions
+	@$(BIN)/python -m scripts.layers
 
 SOAK_raft = $(BIN)/python -m tests.servers.raft.simulator --seeds $(or $(SEEDS),20000) --jobs 2 && \
 	$(BIN)/python -m pytest --job soak
-SOAK_truth = $(BIN)/python -m pytest tests/ground_truth
+SOAK_truth = $(BIN)/python -m pytest tests/support/truth
 SOAK_judge = $(BIN)/python -m tests.judge.agreement --histories $(or $(HISTORIES),100000) && \
 	$(BIN)/python -m tests.judge.transactions.agreement --histories $(or $(HISTORIES),100000) --jobs 2
 SOAK_disk = $(BIN)/python -m tests.targets.fuse.model --examples $(or $(EXAMPLES),20000)
@@ -148,10 +149,10 @@ SOAK_power = $(BIN)/swarmproof run hundred-power-cuts
 SOAK_fleet = $(BIN)/python -m benchmarks.soak_fleet --duration $(or $(DURATION),1h)
 SOAK_shop = set -f; $(BIN)/python -m tests.examples.soak_shop --runs $(or $(RUNS),10) --jobs $(JOBS) $(PLANS)
 SOAK_rollout = .ci/with-kubernetes $(or $(CLUSTER_DIR),build/kubernetes) $(BIN)/python -m tests.systems.kubernetes.shop $(or $(RUNS),10)
-SOAK_search = $(BIN)/python -m tests.running.search.soak
-SOAK_planted = $(BIN)/python -m tests.ground_truth.planted.sweep
-SOAK_clauses = $(BIN)/python -m tests.ground_truth.clauses $(CLAUSES)
-SOAK_healthy = $(BIN)/python -m tests.ground_truth.healthy $(OPTIONS)
+SOAK_search = $(BIN)/python -m tests.supervisor.search.soak
+SOAK_planted = $(BIN)/python -m tests.end_to_end.planted.sweep
+SOAK_clauses = $(BIN)/python -m tests.judge.outages.clauses $(CLAUSES)
+SOAK_healthy = $(BIN)/python -m tests.end_to_end.healthy $(OPTIONS)
 
 TRIAL ?= raft
 

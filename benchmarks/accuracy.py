@@ -47,7 +47,7 @@ from benchmarks.bare_loop import FRAME, response_times_ns
 from benchmarks.cores import ALL_BUT_LAST, LAST, are_several, on_cores
 from benchmarks.targets.delays import draw_ns, exact_timers
 from swarmproof.core.units import NS_PER_S, NS_PER_US
-from swarmproof.load.timing.kernel_times import kernel_times
+from swarmproof.load.scheduling.timing.kernel_times import kernel_times
 from swarmproof.records.measurements.latency import RESPONSE, SERVICE, LatencyStore
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 

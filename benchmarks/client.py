@@ -33,14 +33,14 @@ from locust import User  # noqa: E402
 from locust.env import Environment  # noqa: E402
 
 from benchmarks import stock  # noqa: E402
-from swarmproof.load.engine.loop import engine_of_this_thread  # noqa: E402
-from swarmproof.load.measuring.user_records import Loading  # noqa: E402
-from swarmproof.load.recording import statistics as batches  # noqa: E402
-from swarmproof.load.recording.statistics import Tally  # noqa: E402
+from swarmproof.client.engine.loop import engine_of_this_thread  # noqa: E402
+from swarmproof.client.recording import statistics as batches  # noqa: E402
+from swarmproof.client.recording.statistics import Tally  # noqa: E402
+from swarmproof.load.process.measuring.user_records import Loading  # noqa: E402
 from swarmproof.load.time_slices import in_turns  # noqa: E402
+from swarmproof.load.tracking.recorder import recorder  # noqa: E402
 from swarmproof.locustfiles import envelope, f00d, websocket_echo, websocket_rpc  # noqa: E402
 from swarmproof.records.measurements.latency import LatencyStore  # noqa: E402
-from swarmproof.records.recorder import recorder  # noqa: E402
 
 WARM_UP_S = 1.0
 

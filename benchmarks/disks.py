@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from swarmproof.protocols.kv import OK, PUT, KvRequest
-from swarmproof.running.building import build_targets
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.building import build_targets
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.fuse.disk import Disk, why_unavailable

@@ -18,9 +18,9 @@ import gevent
 from locust.env import Environment
 
 import swarmproof
-from swarmproof.load.observing import other_clients
-from swarmproof.load.observing.failure_examples import failure_examples
-from swarmproof.records.recorder import recorder
+from swarmproof.load.script import other_clients
+from swarmproof.load.script.failure_examples import failure_examples
+from swarmproof.load.tracking.recorder import recorder
 
 BUDGET: Final = 1.05
 USERS: Final = 20

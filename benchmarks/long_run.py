@@ -45,7 +45,7 @@ for line in (run / "progress.jsonl").open("rb"):
 STEPS = {
     "hlog": [
         "-c",
-        _OPEN + "from swarmproof.load.measuring.histograms import Results; Results().write(run, 0, 0.0)",
+        _OPEN + "from swarmproof.load.process.measuring.histograms import Results; Results().write(run, 0, 0.0)",
     ],
     "outages": ["-c", _OPEN + "from swarmproof.judge.outages.costs import write_outages; write_outages(run)"],
     "check": ["-m", "swarmproof", "check"],

@@ -145,7 +145,7 @@ def measure(fleet: Fleet, folder: Path, *, is_ours: bool) -> Cost:
                 master.poll()
 
         replay_until(lambda: _is_listening(port))
-        worker = "swarmproof.load.extension.locust_with_records" if is_ours else "locust"
+        worker = "swarmproof.load.process.locust_with_records" if is_ours else "locust"
         for _ in range(fleet.real):
             start("workers", f"{worker} -f locustfile.py --worker --master-host 127.0.0.1 --master-port {replay.port}")
         replay_until(lambda: replay.sent_bytes)

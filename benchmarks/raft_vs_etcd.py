@@ -86,11 +86,11 @@ def run_client(host: str, operation: str, clients: int, seconds: float) -> dict[
 
     from swarmproof.protocols.host import parse_host
     from swarmproof.protocols.kv import GET, NOT_FOUND, OK, PUT, KvRequest
-    from swarmproof.load.connections.connection import Call, Connection
+    from swarmproof.client.connections.connection import Call, Connection
     from swarmproof.systems.etcd.client import EtcdSession
-    from swarmproof.load.recording.failures import RequestFailure
+    from swarmproof.client.recording.failures import RequestFailure
     from swarmproof.users.kv.cluster import KvSession
-    from swarmproof.load.connections.transport import Endpoint
+    from swarmproof.client.connections.transport import Endpoint
 
     target = parse_host(host)
     address, port = target.addresses[0]
@@ -163,7 +163,7 @@ def _quantile(ordered: Sequence[int], share: float) -> float:
 
 def measure_throughput(kind: str, seconds: float, nodes_dir: Path) -> dict[str, Measured]:
     """All workloads on a fresh cluster."""
-    from swarmproof.running.building import build_targets
+    from swarmproof.supervisor.building import build_targets
     from swarmproof.targets.base import Context
     from swarmproof.targets.cluster import ClusterTarget
     from swarmproof.targets.runtime.guard import Guard

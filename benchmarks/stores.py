@@ -24,10 +24,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from swarmproof import CheckResult, PlanError, RunError, run_plan
-from swarmproof.running.building import build_targets
-from swarmproof.running.plan.built_in import built_in_plans
-from swarmproof.running.plan.schema import Plan, load_plan
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.building import build_targets
+from swarmproof.supervisor.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.schema import Plan, load_plan
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.targets.base import Context, Target
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.runtime.errors import TargetError

@@ -28,7 +28,7 @@ from locust import User
 from benchmarks.compare import versions
 from benchmarks.cores import FIRST, LAST, on_cores
 from benchmarks.parts import Server
-from swarmproof.load.payloads import random_text
+from swarmproof.client.payloads import random_text
 from swarmproof.locustfiles import envelope, f00d, websocket_rpc
 from swarmproof.users.f00d.client import F00DClient
 

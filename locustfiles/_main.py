@@ -10,7 +10,7 @@ names this file; the underscore keeps it out of the scenarios of plans, and out 
 
 from pathlib import Path
 
-from swarmproof.load.extension.preparation.main_job import hand_over_to_supervisor, users_in
+from swarmproof.load.process.preparation.main_job import hand_over_to_supervisor, users_in
 
 FOLDER = Path(__file__).parent
 USERS = users_in(FOLDER)

@@ -17,7 +17,7 @@ FOLDERS: Final = ("swarmproof", "users", "servers", "locustfiles", "benchmarks",
 NAMED_TUPLE_API: Final = frozenset({"_asdict", "_field_defaults", "_fields", "_make", "_replace"})
 #: Members of libraries that have the same name as one of ours, by the file or folder that uses them.
 LIBRARY_MEMBERS: Final = {
-    "swarmproof/load/connections/dialling.py": {"_sock"},  # gevent
+    "swarmproof/client/connections/dialling.py": {"_sock"},  # gevent
     "swarmproof/load/locust_adapter/": {
         "_actions",
         "_content",

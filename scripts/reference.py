@@ -27,11 +27,11 @@ from swarmproof.core import exit_codes
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge.claims import CLAIMS
 from swarmproof.records.workloads import KEYS, SPECS
-from swarmproof.running.plan.built_in import built_in_plans
-from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.load_tables import ClassTable, KubernetesTable, LoadTable, StageTable
-from swarmproof.running.plan.prometheus_table import PrometheusTable
-from swarmproof.running.plan.schema import Plan
+from swarmproof.supervisor.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.fault_table import FaultTable
+from swarmproof.supervisor.plan.load_tables import ClassTable, KubernetesTable, LoadTable, StageTable
+from swarmproof.supervisor.plan.prometheus_table import PrometheusTable
+from swarmproof.supervisor.plan.schema import Plan
 from swarmproof.targets.stores.systems import SYSTEMS
 from swarmproof.targets.tables import TABLES, ClusterTable
 

@@ -29,11 +29,11 @@ from hypothesis import HealthCheck, settings
 
 from swarmproof.core.details import DETAILS_VARIABLE, ask_for_details
 from swarmproof.core.redaction.known import forget
-from swarmproof.records.tracking.call_log import LISTENERS
+from swarmproof.load.tracking.call_log import LISTENERS
 from tests.support import components, cpu_times, jobs, performance, resume
 from tests.support.covering import recorder
 
-pytest.register_assert_rewrite("tests.ground_truth.expected")  # so that failed comparisons show their values
+pytest.register_assert_rewrite("tests.support.truth.expected")  # so that failed comparisons show their values
 
 settings.register_profile("repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("repeatable")

@@ -24,20 +24,20 @@ By default a reply must equal the request's payload. Another rule goes into the 
 from collections.abc import Collection, Sequence
 from typing import Any, ClassVar, Final, Protocol
 
+from swarmproof.client.base import Client, first_difference
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
+from swarmproof.client.connections.session import CodecSession, Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.engine.state import Request
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import RequestFailure, ServerError
+from swarmproof.client.user import ProtocolUser
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import Client, first_difference
-from swarmproof.load.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
-from swarmproof.load.connections.session import CodecSession, Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.engine.state import Request
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import RequestFailure, ServerError
-from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.calls.messages import NO_REQUEST, UNREADABLE, ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 

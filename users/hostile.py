@@ -19,12 +19,12 @@ import gevent
 import gevent.socket
 from locust.env import Environment
 
+from swarmproof.client.base import Client
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import CheckFailed, ConnectFailed
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
-from swarmproof.load.client import Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import CheckFailed, ConnectFailed
-from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.hostile import KINDS, NO_CONNECTION, play
 from swarmproof.protocols.hostile import attack as new_attack
 from swarmproof.protocols.hostile_wire import SocketWire

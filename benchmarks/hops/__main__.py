@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.hops.watching import Traffic, watch
-from swarmproof.hops.figures import Means
-from swarmproof.running.watch.traffic_watch import STORM_CPU_SHARE
+from swarmproof.report.hops.figures import Means
+from swarmproof.supervisor.watch.traffic_watch import STORM_CPU_SHARE
 
 BUDGET: Final = 0.02
 #: The title, the traffic and the allowed share of a core for each row.

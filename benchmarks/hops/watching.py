@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from swarmproof.hops.record import Layout, Row, read_hops
+from swarmproof.records.hops import Layout, Row, read_hops
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.supervisor import Supervisor
-from swarmproof.running.watch.traffic_watch import TrafficWatch
+from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.supervisor.watch.traffic_watch import TrafficWatch
 from swarmproof.systems.command.config import CommandTable
 
 _PEER: Final = [sys.executable, "-S", str(Path(__file__).with_name("peer.py"))]

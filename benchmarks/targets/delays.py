@@ -5,7 +5,7 @@
 Delays are in milliseconds: `constant:1`, `uniform:LOW:HIGH`, `exponential:MEAN`, `two:FIRST:SECOND:SHARE_OF_SECOND`.
 `--freeze AT:LENGTH` in seconds from the first request: nothing is read or written meanwhile, as in a long pause of a
 garbage collector. At SIGTERM the log is written, one row per request: received, chosen delay, answered (ns).
-Received is when the kernel had it, if that can be known (`load.timing.kernel_times`): a machine that keeps this
+Received is when the kernel had it, if that can be known (`load.scheduling.timing.kernel_times`): a machine that keeps this
 process from reading it does not add to the delay, as long as it is read before it is due.
 
 With `--http` it answers requests without a body. Pipelined requests need a constant delay, to stay in order.
@@ -34,7 +34,7 @@ from typing import Any
 import numpy as np
 
 from swarmproof.core.units import NS_PER_MS, NS_PER_S
-from swarmproof.load.timing.kernel_times import KernelTimes, kernel_times
+from swarmproof.load.scheduling.timing.kernel_times import KernelTimes, kernel_times
 
 _LENGTH = struct.Struct(">I")
 _PR_SET_TIMERSLACK = 29

@@ -1,4 +1,4 @@
-"""The supervisor of the main job, which a plain `locust` command becomes (`load.extension.preparation.main_job`).
+"""The supervisor of the main job, which a plain `locust` command becomes (`load.process.preparation.main_job`).
 
 python -P -m swarmproof.commands.main_job JOB LOCUST-ARGUMENT ...
 """
@@ -42,10 +42,10 @@ def _supervise() -> None:
     from swarmproof.load.startup.launch import Launch
     from swarmproof.load.startup.run_directory import unused_directory
     from swarmproof.report.text.printer import Printer
-    from swarmproof.running.plan.main_job import Job, adjusted_plan
-    from swarmproof.running.plan.schema import parse_plan
-    from swarmproof.running.request import RunRequest
-    from swarmproof.running.run import run
+    from swarmproof.supervisor.plan.main_job import Job, adjusted_plan
+    from swarmproof.supervisor.plan.schema import parse_plan
+    from swarmproof.supervisor.request import RunRequest
+    from swarmproof.supervisor.run import run
 
     job, arguments = Job(**json.loads(sys.argv[1])), sys.argv[2:]
     sys.argv[1:] = redact_data(arguments)  # run.json records them
@@ -65,7 +65,7 @@ def _supervise() -> None:
 
 
 def _user_errors() -> Errors:
-    from swarmproof.running.api.execution import PLAN_ERRORS
+    from swarmproof.supervisor.api.execution import PLAN_ERRORS
 
     return PLAN_ERRORS
 

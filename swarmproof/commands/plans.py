@@ -33,12 +33,12 @@ from swarmproof.commands.search import repeat_run
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
 lazy from swarmproof.commands.run_arguments import read_arguments
 lazy from swarmproof.report.text.printer import Printer
-lazy from swarmproof.running.api.execution import open_plan, request_for
-lazy from swarmproof.running.api.locust_settings import has_settings
-lazy from swarmproof.running.api.options import RunOptions
-lazy from swarmproof.running.plan.built_in import built_in_plans
-lazy from swarmproof.running.plan.errors import PlanError
-lazy from swarmproof.running.run import supervise
+lazy from swarmproof.supervisor.api.execution import open_plan, request_for
+lazy from swarmproof.supervisor.api.locust_settings import has_settings
+lazy from swarmproof.supervisor.api.options import RunOptions
+lazy from swarmproof.supervisor.plan.built_in import built_in_plans
+lazy from swarmproof.supervisor.plan.errors import PlanError
+lazy from swarmproof.supervisor.run import supervise
 
 LAUNCH = "swarmproof.launch"
 OPENER = "swarmproof.opener"

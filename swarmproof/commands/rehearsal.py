@@ -11,10 +11,10 @@ from swarmproof.commands.options import Host, Options, Prometheus, PrometheusCa,
 from swarmproof.commands.plans import LAUNCH, OPENER, RunCommand
 lazy from swarmproof.records.durations import parse_duration_s
 lazy from swarmproof.report.text.printer import Printer
-lazy from swarmproof.running.api.execution import PLAN_ERRORS, request_for
-lazy from swarmproof.running.plan.errors import PlanError
-lazy from swarmproof.running.plan.overrides import parsed
-lazy from swarmproof.running.rehearsal.session import TryOptions, rehearse
+lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS, request_for
+lazy from swarmproof.supervisor.plan.errors import PlanError
+lazy from swarmproof.supervisor.plan.overrides import parsed
+lazy from swarmproof.supervisor.rehearsal.session import TryOptions, rehearse
 lazy from swarmproof.targets.runtime.program import common_errors
 
 _EXIT_FAILED: Final = 1

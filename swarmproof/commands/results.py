@@ -8,7 +8,7 @@ import typer
 from swarmproof.commands.options import Details, Markdown, Quiet, Thresholds, Tolerate, say
 from swarmproof.core.details import ask_for_details
 from swarmproof.core.portable.text import with_patterns_expanded
-from swarmproof.running.api.startup import import_quickly
+from swarmproof.supervisor.api.startup import import_quickly
 lazy from swarmproof.commands.runs import compare_runs, renew_exports, report_runs, trend_of_paths
 lazy from swarmproof.judge.claims import known_claims
 lazy from swarmproof.judge.observations.tolerances import parse_tolerance
@@ -18,7 +18,7 @@ lazy from swarmproof.report.outcome import check_path
 lazy from swarmproof.report.outcome import export as export_history
 lazy from swarmproof.report.text.printer import Printer
 lazy from swarmproof.report.text.progress_bar import progress_bar
-lazy from swarmproof.running.plan.overrides import parsed, typed_limits
+lazy from swarmproof.supervisor.plan.overrides import parsed, typed_limits
 lazy from swarmproof.systems.reference.f00d_trend import trend as show_trend
 
 

@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import Final
 
 from swarmproof.load.startup.arguments import SCRIPT_FIRST, SHARED, Answer, Question
-from swarmproof.running.api.execution import OpenedPlan, is_plan, open_plan
-from swarmproof.running.api.locust_settings import settings_for
-from swarmproof.running.launcher.argument_check import check_arguments
-from swarmproof.running.launcher.scenarios import find_locustfiles, is_built_in
-from swarmproof.running.plan.built_in import built_in_plans
-from swarmproof.running.plan.early_environment import early_environment
-from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX
+from swarmproof.supervisor.api.execution import OpenedPlan, is_plan, open_plan
+from swarmproof.supervisor.api.locust_settings import settings_for
+from swarmproof.supervisor.launcher.argument_check import check_arguments
+from swarmproof.supervisor.launcher.scenarios import find_locustfiles, is_built_in
+from swarmproof.supervisor.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.early_environment import early_environment
+from swarmproof.supervisor.plan.for_locustfile import LOCUSTFILE_SUFFIX
 
 _LONG_NAMES: Final = {"-u": "users", "-r": "spawn-rate", "-t": "run-time", "-H": "host"}
 

@@ -26,23 +26,23 @@ from swarmproof.commands.options import (
 )
 from swarmproof.load.startup.bind_hosts import DEFAULT_BIND_HOST
 lazy from swarmproof.records.periods import parse_duration_s
-lazy from swarmproof.running.api.execution import is_plan, open_plan
-lazy from swarmproof.running.api.locust_settings import with_settings
-lazy from swarmproof.running.api.options import RunOptions, as_json
-lazy from swarmproof.running.plan.errors import PlanError
-lazy from swarmproof.running.plan.overrides import Overrides, parsed
-lazy from swarmproof.running.search.capacity.goal import Wishes
-lazy from swarmproof.running.search.capacity.results import find_capacity
-lazy from swarmproof.running.search.explore.explorer import Explorer, Scope, check_scope
-lazy from swarmproof.running.search.explore.results import summary_of
-lazy from swarmproof.running.search.repeat import repeat
-lazy from swarmproof.running.search.series import Series, Settings
-lazy from swarmproof.running.search.shrink.results import shrink_run
-lazy from swarmproof.running.search.variants import BasePlan
+lazy from swarmproof.supervisor.api.execution import is_plan, open_plan
+lazy from swarmproof.supervisor.api.locust_settings import with_settings
+lazy from swarmproof.supervisor.api.options import RunOptions, as_json
+lazy from swarmproof.supervisor.plan.errors import PlanError
+lazy from swarmproof.supervisor.plan.overrides import Overrides, parsed
+lazy from swarmproof.supervisor.search.capacity.goal import Wishes
+lazy from swarmproof.supervisor.search.capacity.results import find_capacity
+lazy from swarmproof.supervisor.search.explore.explorer import Explorer, Scope, check_scope
+lazy from swarmproof.supervisor.search.explore.results import summary_of
+lazy from swarmproof.supervisor.search.repeat import repeat
+lazy from swarmproof.supervisor.search.series import Series, Settings
+lazy from swarmproof.supervisor.search.shrink.results import shrink_run
+lazy from swarmproof.supervisor.search.variants import BasePlan
 lazy from swarmproof.targets.network.proxy.toxics.values import parse_bytes
 
 if TYPE_CHECKING:
-    from swarmproof.running.api.execution import OpenedPlan
+    from swarmproof.supervisor.api.execution import OpenedPlan
 
 DEFAULT_BUDGET = "10m"
 #: About fifty runs that pass their recovery deadline.

@@ -6,14 +6,14 @@ from typing import Final
 
 from swarmproof.core.portable import system
 from swarmproof.load.locust_adapter.runtime.logs import redact_logs
-from swarmproof.running.api.startup import import_quickly, import_supervisor
+from swarmproof.supervisor.api.startup import import_quickly, import_supervisor
 from swarmproof.targets.runtime.home import with_home
 from swarmproof.targets.runtime.platform_support import require_unix
 from swarmproof.targets.runtime.program import Errors, run_as_program
 lazy from swarmproof.commands.new.protocol import NewFilesError
 lazy from swarmproof.report.comparison.gate import GateError
-lazy from swarmproof.running.api.execution import PLAN_ERRORS
-lazy from swarmproof.running.launcher.spare import start_spare
+lazy from swarmproof.supervisor.api.execution import PLAN_ERRORS
+lazy from swarmproof.supervisor.launcher.spare import start_spare
 lazy from swarmproof.systems.reference.f00d_trend import TrendError
 
 #: They start targets or inject faults, whatever their arguments.

@@ -8,12 +8,12 @@ from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.redaction.logs import set_logs_private
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.text.printer import Printer, targets_table
-from swarmproof.running.building import EVERYTHING, table_for
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.redacted import doubtful_values
-from swarmproof.running.plan.schema import SUFFIX, load_plan
-from swarmproof.running.resolved import ResolvedPlan
-from swarmproof.running.supervisor import Supervisor
+from swarmproof.supervisor.building import EVERYTHING, table_for
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.redacted import doubtful_values
+from swarmproof.supervisor.plan.schema import SUFFIX, load_plan
+from swarmproof.supervisor.resolved import ResolvedPlan
+from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.targets.runtime.ending import Terminated, undisturbed
 from swarmproof.targets.stores.systems import DATA
 from swarmproof.targets.tables import ClusterTable, DataTable, TargetTable

@@ -9,8 +9,8 @@ import typer
 from swarmproof.targets.runtime.errors import TargetError
 lazy from swarmproof.core.cores import usable_cores
 lazy from swarmproof.load.fleet.joining.address import MasterAddress
-lazy from swarmproof.running.launcher.scenarios import find_locustfiles
-lazy from swarmproof.running.launcher.worker_host import WorkerHost
+lazy from swarmproof.supervisor.launcher.scenarios import find_locustfiles
+lazy from swarmproof.supervisor.launcher.worker_host import WorkerHost
 
 
 def worker(

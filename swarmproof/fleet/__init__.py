@@ -1,1 +1,1 @@
-"""The public path of `extension`. The code is in `swarmproof.load.extension`."""
+"""The public path of `extension`. The code is in `swarmproof.load.process`."""

@@ -1,3 +1,3 @@
 """Importing this module in a locustfile records every run of plain Locust, and adds swarmproof's options."""
 
-from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, and records every test)
+from swarmproof.load.process import always_record  # noqa: F401  (attaches itself, and records every test)

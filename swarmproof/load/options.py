@@ -15,7 +15,7 @@ from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.load.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
+from swarmproof.client.connections.timeouts import CONNECT_DEADLINE_S, REPLY_TIMEOUT_S
 from swarmproof.load.fleet.listening import protect_ports
 from swarmproof.load.locust_adapter.loop_clock import update_clock_at_init
 from swarmproof.load.own_options import add_own_options, own_option

@@ -6,7 +6,7 @@ successful request, that decorator's `try` block is written out, which costs not
 of the script nor an error that is raised for the script.
 
 The recorder, or the code that classifies exceptions, may be what has failed. So this path uses neither, and touches no
-object of the script. `load.extension.processes.error_reports` takes the errors to the run directory.
+object of the script. `load.process.processes.error_reports` takes the errors to the run directory.
 """
 
 import functools
@@ -18,9 +18,9 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from swarmproof.core.machine_errors import machine_failure, remedy_in
+from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.records.run.load_kinds import INTERNAL_ERROR, MACHINE_FAILURE
 from swarmproof.records.run.observations import Observation
-from swarmproof.records.tracking.exception_state import exception_state
 
 logger = logging.getLogger("swarmproof.fleet")
 

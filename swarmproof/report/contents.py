@@ -14,12 +14,12 @@ from swarmproof.core.listing import name_some
 from swarmproof.core.portable import system
 from swarmproof.core.redaction import redact_data
 from swarmproof.core.units import NS_PER_S
-from swarmproof.hops.record import HopRecord, read_hops
 from swarmproof.judge.outages.deadline import recovery_deadline
 from swarmproof.judge.verdict import Amendments, Verdict
 from swarmproof.records.breakdown.table import Breakdown, breakdown_of
 from swarmproof.records.examples.stored import Example, read_examples
 from swarmproof.records.histories.operations import HistoryError
+from swarmproof.records.hops import HopRecord, read_hops
 from swarmproof.records.marks import MARKS_JSONL
 from swarmproof.records.measurements.breakers import Breakers, read_breakers
 from swarmproof.records.measurements.evidence import UNREPORTED

@@ -6,8 +6,8 @@ import pytest
 
 from benchmarks.stores import PAIRS, Measured, Outcome, Slice, counted, outcome_of, table
 from swarmproof import CheckResult
-from swarmproof.running.plan.built_in import built_in_plans
-from swarmproof.running.plan.schema import Plan, load_plan
+from swarmproof.supervisor.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.schema import Plan, load_plan
 
 
 def verdict(durability: str, linearizability: str, lost: int = 0, stale: int = 0) -> dict[str, Any]:

@@ -13,7 +13,7 @@ from swarmproof.records.run_directory import RunDirectoryError
 from swarmproof.report import outcome
 from swarmproof.report.conclusion import conclude
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.api.errors import RunError
+from swarmproof.supervisor.api.errors import RunError
 from tests.report.test_stored_result import run_with_stale_read
 from tests.stored.figures import execute
 

@@ -452,8 +452,8 @@ MEASURED = (
     "benchmarks.short_run",
     "benchmarks.capacity",
     "tests.judge.agreement --histories 28000",
-    "tests.ground_truth.simulator published 1000 --model",
-    "tests.ground_truth.simulator published 100 --families",
+    "tests.judge.outages.simulator published 1000 --model",
+    "tests.judge.outages.simulator published 100 --families",
     "tests.judge.transactions.agreement --histories 100000 --jobs 2",
     "benchmarks.raft_vs_etcd --rounds 2 --seconds 4 --kills 20",
     "benchmarks.accuracy --short --summary",
@@ -593,19 +593,19 @@ SCENES["measurements"] = Scene(
 #: Commands that no scene executes, and who does, or why nobody does.
 ELSEWHERE = {
     "python -m benchmarks.master --workers 1000": "two minutes; shorter: tests/benchmarks/test_budgets.py",
-    "python -m tests.hops.truth": "minutes; tests/hops/truth/test_logs.py has its cases",
+    "python -m tests.report.hops.truth": "minutes; tests/report/hops/truth/test_logs.py has its cases",
     "python -m benchmarks.recovery --runs 20": "a quarter of an hour on a quiet machine",
     "make demo": "half a minute: tests/end_to_end/test_demo.py::"
     "test_the_demo_kills_two_leaders_under_five_protocols_and_finds_nothing_untrue",
     "swarmproof capacity locustfile.py --host http://127.0.0.1:8080 --threshold 'p99 < 200ms'": "minutes; "
-    "tests/running/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
+    "tests/supervisor/search/test_capacity.py::test_rejected_requests_are_no_capacity_and_an_existing_server_is_drained",
     "swarmproof capacity raft-failover --threshold 'p99 < 200ms' --fault \"kill follower\" --max-rate 500": "minutes; "
-    "shorter: tests/running/search/test_capacity.py::test_a_fault_is_active_during_every_step",
+    "shorter: tests/supervisor/search/test_capacity.py::test_a_fault_is_active_during_every_step",
     "swarmproof explore postgres-async --fail-fast": "a minute; `make soak TRIAL=search` runs it",
     "swarmproof shrink runs/latest --write bug.toml": "minutes; on another server: "
-    "tests/running/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
+    "tests/supervisor/search/test_shrink.py::test_only_the_kill_remains_and_the_short_plan_fails_again",
     "swarmproof run bug.toml --repeat 20": "minutes; shorter: "
-    "tests/running/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
+    "tests/supervisor/search/test_explore.py::test_repeat_varies_the_seed_and_counts_each_verdict",
     "pip install 'kinto[postgresql]==26.5.0' djangorestframework==3.18.3 gunicorn": "downloads",
     "pip install prefect==3.9.8": "downloads",
     **dict.fromkeys(
@@ -647,10 +647,10 @@ ELSEWHERE = {
     "docker-compose up --build --scale worker=4": "needs a daemon; "
     "tests/systems/compose/test_own_compose_file.py::test_a_test_from_the_start_form_kills_the_leader_and_is_valid",
     'swarmproof run raft-failover -t 30s --fault "kill leader @10s restart 5s"': "the same, shorter: "
-    "tests/running/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
-    "swarmproof run raft-failover --workers 2 --rate 100 -t 40s": "tests/running/test_run.py::"
+    "tests/supervisor/test_run.py::test_a_cluster_that_loses_its_leader_twice_is_judged_valid",
+    "swarmproof run raft-failover --workers 2 --rate 100 -t 40s": "tests/supervisor/test_run.py::"
     "test_workers_share_the_load",
-    "swarmproof run envelope --rate 500 -t 10s": "tests/running/test_run.py::"
+    "swarmproof run envelope --rate 500 -t 10s": "tests/supervisor/test_run.py::"
     "test_an_open_load_says_what_became_of_its_arrivals",
     "swarmproof integration-test --bad-clients 200": "tests/commands/acceptance_tests/test_bad_clients.py::"
     "test_two_hundred_hostile_clients_attack_and_no_good_one_fails",
@@ -669,11 +669,11 @@ ELSEWHERE = {
     "tests/systems/kubernetes/test_targets.py::test_without_the_label_no_kind_of_fault_changes_anything",
     "make lint": ".ci/run does it before the tests",
     "swarmproof run raft-failover --web": "in a browser, with a plan of its own: "
-    "tests/load/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
+    "tests/web/test_page.py::test_when_the_test_has_ended_it_is_judged_and_the_report_can_be_opened",
     "SWARMPROOF_WEB_PASSWORD='a good one' locust -f locustfiles/envelope.py --web-login --web-base-path /load": "in a "
-    "browser: tests/load/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
-    "locust --headless -u 20": "tests/load/extension/preparation/test_main_job.py",
-    "locust": "tests/load/extension/preparation/test_main_job.py",
+    "browser: tests/web/test_login.py::test_login_base_path_and_a_run_without_a_supervisor",
+    "locust --headless -u 20": "tests/load/process/preparation/test_main_job.py",
+    "locust": "tests/load/process/preparation/test_main_job.py",
     **dict.fromkeys(
         (
             "swarmproof run plan.toml --expect-workers 4 --master-bind-host 10.0.0.5",
@@ -681,8 +681,8 @@ ELSEWHERE = {
         ),
         "tests/load/fleet/joining/test_runs.py",
     ),
-    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/extension/preparation/test_main_job.py",
-    "locust --worker": "tests/load/extension/preparation/test_main_job.py",
+    "locust --master --headless -u 20 -t 30s --expect-workers 2": "tests/load/process/preparation/test_main_job.py",
+    "locust --worker": "tests/load/process/preparation/test_main_job.py",
     "make test TESTS=tests/judge": "is this suite, a part of it",
     "cd lines && swarmproof run plan.toml": "tests/commands/new/test_written.py::test_the_tests_that_it_writes_pass",
 }

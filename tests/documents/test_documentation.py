@@ -8,7 +8,7 @@ import pytest
 
 from scripts import reference
 from swarmproof.judge.outages.costs import COLUMNS
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.tables import TABLES
 from tests.support.processes import ROOT
 from tests.systems.kubernetes.target_manifests import listed, service, workload, write_kubeconfig

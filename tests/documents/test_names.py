@@ -12,7 +12,7 @@ import pytest
 import typer.main
 
 from swarmproof.commands.cli import app
-from swarmproof.running.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.built_in import built_in_plans
 from swarmproof.targets.stores.systems import SYSTEMS
 from tests.documents.commands import DOCUMENTS, all_commands
 from tests.support.processes import ROOT

@@ -13,7 +13,7 @@ import typer.main
 
 from scripts.site.entries import OUTLINES
 from swarmproof.commands.cli import app
-from swarmproof.running.plan.fault_table import FaultTable
+from swarmproof.supervisor.plan.fault_table import FaultTable
 from tests.documents.commands import DOCUMENTS
 from tests.support.processes import ROOT
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from swarmproof.running.plan.built_in import plan_files
+from swarmproof.supervisor.plan.built_in import plan_files
 from tests.support.real_runs import Result, real_run
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof import systems
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.systems.etcd import target as etcd
 from swarmproof.targets.base import Target
 from swarmproof.targets.stores.advice import (

@@ -18,7 +18,7 @@ from tests.support.real_runs import RealRun
 
 SCRIPT = """\
 from locust import HttpUser, constant, task
-from swarmproof.load.extension import always_record
+from swarmproof.load.process import always_record
 class Reader(HttpUser):
     wait_time = constant(0.05)
     @task

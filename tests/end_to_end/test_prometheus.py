@@ -21,7 +21,7 @@ from tests.support.processes import Process, ServerProcess, wait_until
 # Users that do a known number of toggles and then stay: their metrics settle while they can still be scraped.
 COUNTED = """\
 from locust import constant, task
-from swarmproof.load.extension import always_record
+from swarmproof.load.process import always_record
 from swarmproof.users.f00d import report as f00d_report
 from swarmproof.users.f00d.user import F00DUser
 class Counted(F00DUser):

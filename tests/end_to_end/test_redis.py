@@ -9,10 +9,10 @@ import pytest
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
 from tests.end_to_end.shorter import run_unedited
-from tests.ground_truth.expected import check_named
 from tests.support.components import require
 from tests.support.console import assert_exit
 from tests.support.leftovers import Command, await_nothing_left, processes_with
+from tests.support.truth.expected import check_named
 
 VERDICTS = {"redis-sentinel": "invalid", "redis-sentinel-wait": "valid"}
 

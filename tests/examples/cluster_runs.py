@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from swarmproof import RunResult, run_plan
-from tests.ground_truth.harness import json_lines
 from tests.support.leftovers import MARK, await_nothing_left
 from tests.support.processes import ROOT
+from tests.support.truth.harness import json_lines
 
 EXAMPLES = ROOT / "examples"
 

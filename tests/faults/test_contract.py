@@ -11,10 +11,10 @@ from swarmproof.faults.options import RESERVED, Option
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.faults.selection import choose
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import Plan, parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.fault_table import FaultTable
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import Plan, parse_plan
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Context

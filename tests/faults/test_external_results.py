@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from swarmproof.core.redaction import redact
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.network.proxy.answers import Answers
 from swarmproof.targets.network.proxy.http_session import HttpSession
 from tests.support.certificates import make_certificates

@@ -7,9 +7,9 @@ import pytest
 
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec, build_schedule, parse_fault
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.servers.f00d.script import parse_script
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import Plan, load_plan, parse_plan
 from swarmproof.systems.reference.faults import check_script
 from swarmproof.targets.network.proxy.toxics import TOXICS, merge_toxics
 from swarmproof.targets.tables import QuorumTable

@@ -9,8 +9,8 @@ import pytest
 from swarmproof.faults.catalogue import CATALOGUE
 from swarmproof.judge.outages.detection import only_slows
 from swarmproof.plugins import Fault, Hold, NoEffect, Recipe
-from swarmproof.running.plan.schema import load_plan
-from swarmproof.running.search.explore.candidates import candidates_of
+from swarmproof.supervisor.plan.schema import load_plan
+from swarmproof.supervisor.search.explore.candidates import candidates_of
 
 
 class Flag(Fault):

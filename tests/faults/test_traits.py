@@ -24,8 +24,8 @@ from swarmproof.records.run_directory import FAULTS_JSONL
 from swarmproof.report.wording import what_happened
 from swarmproof.targets.stores.systems import SYSTEMS
 from tests.faults.stutter_fault import GAP_S, PAUSE_S, Stutter
-from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.scenario import Effect, Fault, Harm, Load, Scenario
+from tests.judge.outages.simulator.play import play
+from tests.judge.outages.simulator.scenario import Effect, Fault, Harm, Load, Scenario
 from tests.support.real_runs import real_run
 
 PLUGINS = {"stutter": "tests.faults.stutter_fault:Stutter", "undeclared": "tests.faults.stutter_fault:Undeclared"}

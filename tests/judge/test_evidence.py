@@ -18,10 +18,10 @@ from swarmproof.records.run_directory import RUN_JSON, VERDICT_JSON, RunDirector
 from swarmproof.records.workloads import installed
 from swarmproof.report.outcome import check_path, export
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.plan.built_in import built_in_plans
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import load_plan
+from swarmproof.supervisor.plan.built_in import built_in_plans
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import load_plan
 
 ESTABLISHED_BY = {workload: spec.claims for workload, spec in installed().items()}
 PAIRS = [(workload, claim) for workload, claims in ESTABLISHED_BY.items() for claim in claims]

@@ -24,10 +24,10 @@ from swarmproof.plugins import Losses
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.workloads.queue.checker import QueueChecker
 from swarmproof.workloads.sets.checker import SetsChecker
-from tests.ground_truth import store
-from tests.ground_truth.entries import WORKLOADS
-from tests.ground_truth.simulation import TICK_NS, Simulation, write_run
 from tests.judge.checks.test_evidence import a_run, answered
+from tests.support.truth import store
+from tests.support.truth.entries import WORKLOADS
+from tests.support.truth.simulation import TICK_NS, Simulation, write_run
 
 
 def in_sequence(*operations):

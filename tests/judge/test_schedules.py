@@ -9,7 +9,7 @@ from swarmproof.judge.judging import verdict_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.run.load_kinds import EARLY_END
-from tests.ground_truth.simulator.sketch import Sketch
+from tests.judge.outages.simulator.sketch import Sketch
 
 RATE, COUNTED = {"rate": "10 for 20s", "users": 5}, {"users": 5, "iterations": 200}
 CAPPED = {"started": 150, "not_started": 50, "ending": "run time"}

@@ -11,7 +11,7 @@ from typing import Any
 
 from locust.env import Environment
 
-from swarmproof.load.user import ProtocolUser
+from swarmproof.client.user import ProtocolUser
 
 
 class Told:

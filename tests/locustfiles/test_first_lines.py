@@ -6,8 +6,8 @@ import signal
 
 import pytest
 
-from swarmproof.load.extension.output.invocation import server_commands
-from swarmproof.running.launcher.scenarios import find_scenario, scenario_names
+from swarmproof.load.process.output.invocation import server_commands
+from swarmproof.supervisor.launcher.scenarios import find_scenario, scenario_names
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from tests.support.processes import ROOT

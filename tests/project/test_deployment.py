@@ -12,14 +12,14 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from swarmproof.load.measuring.generator_health import Health
-from swarmproof.load.monitoring.metrics import RunCollector
+from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.records.measurements.latency import LatencyRecorder, LatencyStore
 from swarmproof.records.measurements.offered import Offered
 from swarmproof.records.measurements.violations import PAYLOAD, ViolationLog
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run.leadership import Leader, append_leader
 from swarmproof.records.run_directory import RunDirectory
+from swarmproof.web.monitoring.metrics import RunCollector
 from tests.servers.clients import http_request
 from tests.support.components import require
 from tests.support.processes import ROOT, ServerProcess

@@ -40,7 +40,7 @@ def test_a_deprecation_fails_a_test(category):
         warnings.warn("old", category, stacklevel=1)
 
 
-@pytest.mark.parametrize(("module", "code"), [("swarmproof.load.client", 1), ("__main__", 1), ("testscenarios", 0)])
+@pytest.mark.parametrize(("module", "code"), [("swarmproof.client.base", 1), ("__main__", 1), ("testscenarios", 0)])
 def test_a_deprecation_ends_a_child_if_our_module_causes_it(module, code):
     script = f"import warnings; warnings.warn_explicit('old', DeprecationWarning, 'file.py', 1, {module!r})"
     assert subprocess.run([sys.executable, "-c", script], check=False, timeout=60).returncode == code

@@ -145,7 +145,7 @@ def test_the_help_fits_on_half_a_screen(project: Path) -> None:
 @pytest.mark.parametrize(
     ("trial", "command"),
     [
-        ("truth", "pytest tests/ground_truth"),
+        ("truth", "pytest tests/support/truth"),
         ("judge", "transactions.agreement --histories"),
         ("disk", "fuse.model --examples"),
         ("power", "run hundred-power-cuts"),

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.running.search.orders import truly_lost, write_plan
+from tests.supervisor.search.orders import truly_lost, write_plan
 from tests.support.processes import ROOT, Process
 from tests.support.real_runs import RealRun, count_in
 
@@ -33,8 +33,10 @@ def copy_core(folder: Path) -> None:
 def test_a_plan_with_a_ledger_and_a_fault_needs_only_the_core(tmp_path: Path) -> None:
     copy_core(tmp_path / "core")
     env = {"PYTHONPATH": str(tmp_path / "core")}
-    with closing(Process([sys.executable, "-c", "import swarmproof.running.search"], env=env, cwd=tmp_path)) as probe:
-        probe.wait_for_log("ImportError: swarmproof.running.search")
+    with closing(
+        Process([sys.executable, "-c", "import swarmproof.supervisor.search"], env=env, cwd=tmp_path)
+    ) as probe:
+        probe.wait_for_log("ImportError: swarmproof.supervisor.search")
     # With one user, at most one order is logged but unanswered at the kill, and the stop interrupts none.
     options = "--stop-timeout", "20", "--fault", "kill shop after 10 operations for 0.5s"
     with RealRun(tmp_path, env=env) as live:

@@ -7,9 +7,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.ground_truth.harness import table
 from tests.support.processes import ROOT
 from tests.support.real_runs import RATE, RealRun, count_in, real_run
+from tests.support.truth.harness import table
 
 #: Files from before real_runs.py. Remove a line when you convert its file, and add none.
 OLDER_FILES = Path(__file__).with_name("older_launchers.txt")
@@ -38,7 +38,7 @@ class Client(locust.FastHttpUser if "HTTP" in os.environ else locust.User):
 def files_with_command_lines() -> set[str]:
     paths = set((ROOT / "tests").rglob("*.py")) - {Path(__file__), ROOT / "tests/support/real_runs.py"}
     paths -= set((ROOT / "tests/platforms").glob("*.py"))  # real_runs.py needs Linux
-    paths.remove(ROOT / "tests/ground_truth/healthy/running.py")  # real_runs.py starts only this checkout
+    paths.remove(ROOT / "tests/end_to_end/healthy/running.py")  # real_runs.py starts only this checkout
     return {str(path.relative_to(ROOT)) for path in paths if COMMAND_LINE.search(path.read_text())}
 
 

@@ -3,9 +3,9 @@
 import pytest
 
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
+from swarmproof.records.histories.call_outcomes import Answer, Delivery
 from swarmproof.records.histories.ledgers import trace_of
 from swarmproof.records.histories.operations import HistoryError
-from swarmproof.records.tracking.call_outcomes import Answer, Delivery
 
 
 def post(status=None, delivery=Delivery.ANSWERED, path="/a", **fields):

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from swarmproof.load.tracking.recorder import Recorder
 from swarmproof.records.measurements.violations import (
     DUPLICATE,
     EXAMPLES_PER_KIND,
@@ -12,7 +13,6 @@ from swarmproof.records.measurements.violations import (
     ViolationLog,
     read_violations,
 )
-from swarmproof.records.recorder import Recorder
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.progress import ProgressReader, ProgressWriter
 from swarmproof.records.run_directory import (

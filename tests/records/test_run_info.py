@@ -23,7 +23,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import export
 from swarmproof.report.text.console import report_lines
-from swarmproof.running.plan.schema import PlanError, parse_plan
+from swarmproof.supervisor.plan.schema import PlanError, parse_plan
 from tests.judge.synthetic import simulate, write_run
 from tests.report.made import render_html
 

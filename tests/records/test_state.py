@@ -9,8 +9,8 @@ from dataclasses import dataclass
 import pytest
 from greenlet import greenlet
 
-from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 
 def refuse(*_):

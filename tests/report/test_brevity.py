@@ -26,7 +26,7 @@ from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.failures import failures_by_cause
 from swarmproof.report.topics.recovery import elections_text, recovery_text
 from swarmproof.report.topics.table import MAX_ROWS
-from swarmproof.running.reads.read_back import print_preflight
+from swarmproof.supervisor.reads.read_back import print_preflight
 from tests.report.test_summary import MS, S, killed, passed, printed
 from tests.support.console import answers_in
 

@@ -16,7 +16,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.outcome import check_path, write_reports
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.api.from_records import result
+from swarmproof.supervisor.api.from_records import result
 from tests.judge.synthetic import S, simulate, write_run
 
 

@@ -27,7 +27,7 @@ from swarmproof.report.text.console import answer_lines, detail_lines, report_li
 from swarmproof.report.text.printer import Printer
 from swarmproof.report.topics.clients import clients_text
 from swarmproof.report.topics.suggestions import suggestion
-from swarmproof.running.api.from_records import result
+from swarmproof.supervisor.api.from_records import result
 from tests.judge.outages.test_reconnects import CALL, Session
 from tests.support.console import LABELS, answers_in
 

@@ -35,8 +35,8 @@ from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.progress import ProgressReader
 from swarmproof.records.run_directory import REPORT_HTML, RUN_JSON, VERDICT_JSON, RunDirectory
 from swarmproof.report.contents import read_contents
-from swarmproof.running.api import from_records
-from swarmproof.running.plan.toml import dump_toml
+from swarmproof.supervisor.api import from_records
+from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.targets.runtime.control import ask
 from swarmproof.targets.runtime.sockets.loopback import accepts
 from swarmproof.targets.runtime.sockets.ports import free_ports

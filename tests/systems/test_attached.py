@@ -17,10 +17,10 @@ from swarmproof.protocols.f00d import Packet, encode_packet
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run.resources import SHORTEST_SAMPLE_S
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.main_job import Job, plan_text
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.supervisor import Supervisor
 from swarmproof.servers.raft.options import PEER_PORT_OFFSET
+from swarmproof.supervisor.plan.main_job import Job, plan_text
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.targets.runtime.agent.folder import FOLDER_VARIABLE, SECRET_VARIABLE, AgentFolder
 from swarmproof.targets.runtime.control import ControlError, ask
 from swarmproof.targets.runtime.errors import TargetError

@@ -13,13 +13,13 @@ from swarmproof.faults.selection import choose
 from swarmproof.records.run.existing_clusters import read_clusters
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.plan.toml import dump_toml
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.systems.command.placeholders import passes_host
 from swarmproof.targets.runtime.errors import NoSuchTarget, TargetError
-from tests.running.test_applications import RUN, supervisor
+from tests.supervisor.test_applications import RUN, supervisor
 from tests.support.components import require_namespaces
 from tests.support.processes import wait_until
 

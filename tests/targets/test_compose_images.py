@@ -2,7 +2,7 @@
 
 import pytest
 
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.systems.compose import config
 from swarmproof.systems.compose.files import selection
 from swarmproof.systems.compose.files.isolation import isolate

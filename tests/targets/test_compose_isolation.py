@@ -12,8 +12,8 @@ import pytest
 
 from swarmproof.core.redaction.known import forget, redact
 from swarmproof.faults.selection import Service, resolve
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import load_plan, parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import load_plan, parse_plan
 from swarmproof.systems.compose import config
 from swarmproof.systems.compose.engine import EngineError, find_engine
 from swarmproof.systems.compose.files.definition import Definition, NotIsolatable

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 import redis
 
-from swarmproof.running.building import build_targets, table_for
+from swarmproof.supervisor.building import build_targets, table_for
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterTarget
 from swarmproof.targets.service_links import Rerouted

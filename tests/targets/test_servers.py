@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from swarmproof.protocols.host import parse_host
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.systems.command.readiness import HttpReady, LogReady, TcpReady, parse_ready
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.reference.target import SCHEMES, ServerTarget

@@ -5,7 +5,7 @@
 
 from locust import task
 
-from swarmproof.load.extension import always_record  # noqa: F401
+from swarmproof.load.process import always_record  # noqa: F401
 from swarmproof.protocols.calls.messages import Reply
 from swarmproof.users.framed import FramedUser
 

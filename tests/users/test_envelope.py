@@ -83,7 +83,7 @@ def test_a_log_message_goes_one_way(tmp_path: Path) -> None:
     scenario = tmp_path / "log_scenario.py"
     scenario.write_text(
         "from locust import constant, task\n"
-        "from swarmproof.load.extension import always_record\n"
+        "from swarmproof.load.process import always_record\n"
         "from swarmproof.users.envelope.user import EnvelopeUser\n"
         "class Logger(EnvelopeUser):\n"
         "    wait_time = constant(0.05)\n"

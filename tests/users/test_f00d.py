@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.load.engine.state import Request
+from swarmproof.client.engine.state import Request
 from swarmproof.records.measurements.performance_report import MAX_SAMPLES
 from swarmproof.users.f00d.engine import F00DEngineConnection
 from swarmproof.users.f00d.metrics import samples

@@ -51,7 +51,7 @@ def test_a_server_that_holds_silent_clients_open_is_told(tmp_path: Path) -> None
     scenario.write_text(
         "from locust import constant, task\n"
         "from swarmproof.protocols.hostile import PARTIAL_HEADER\n"
-        "from swarmproof.load.extension import always_record\n"
+        "from swarmproof.load.process import always_record\n"
         "from swarmproof.users.hostile import HostileEnvelopeUser\n"
         "class Vandal(HostileEnvelopeUser):\n"
         "    wait_time = constant(0)\n"

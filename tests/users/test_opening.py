@@ -11,10 +11,10 @@ import pytest
 from gevent import get_hub
 from gevent.server import StreamServer
 
-from swarmproof.load.connections.dialling import NEXT_ADDRESS_AFTER_S
-from swarmproof.load.connections.opening import LAST_ATTEMPT_S, Opener
-from swarmproof.load.connections.transport import Endpoint, dial
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.client.connections.dialling import NEXT_ADDRESS_AFTER_S
+from swarmproof.client.connections.opening import LAST_ATTEMPT_S, Opener
+from swarmproof.client.connections.transport import Endpoint, dial
+from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.users.envelope.user import EnvelopeUser
 from tests.load.in_process import in_process
 

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from swarmproof.load.recording import servers_words as module
-from swarmproof.load.recording.servers_words import MAX_CHARS, MAX_TEXTS, SERVER_ERROR, servers_words
+from swarmproof.client.recording import servers_words as module
+from swarmproof.client.recording.servers_words import MAX_CHARS, MAX_TEXTS, SERVER_ERROR, servers_words
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.workloads.mixed_load.clean_up import CleanUp
 from swarmproof.workloads.resources.routes import Routes
-from tests.running.prometheus.servers import Reply, serving
+from tests.supervisor.prometheus.servers import Reply, serving
 from tests.support.certificates import make_certificates
 
 

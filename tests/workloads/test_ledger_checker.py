@@ -25,7 +25,7 @@ from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.outcome import export
-from swarmproof.running.api.from_records import result
+from swarmproof.supervisor.api.from_records import result
 from swarmproof.workloads.ledger.checking.evidence import MAX_REFS
 from tests.report.made import render_html
 

@@ -6,24 +6,24 @@ from typing import Any, Final, NamedTuple
 
 lazy from locust import User
 
+from swarmproof.client.base import Busy, first_difference, hurries
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.calls.pushes import Pushes
+from swarmproof.client.calls.silence import SilenceHint
+from swarmproof.client.connections.batched import BatchedConnection
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import RequestFailure, ServerError
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.calls.pushes import Pushes
-from swarmproof.load.calls.silence import SilenceHint
-from swarmproof.load.client import Busy, first_difference, hurries
-from swarmproof.load.connections.batched import BatchedConnection
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import RequestFailure, ServerError
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.envelope import SERVER_BUSY, VERSION, Codec, Envelope, MsgType
 from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT, LAYOUT_FLAGS
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.frames import MAX_FRAME_BYTES
 from swarmproof.records.measurements.violations import PAYLOAD, TIMESTAMP, TYPE
 from swarmproof.records.measurements.violations import VERSION as WRONG_VERSION
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.users.envelope.layout import layout_of
 from swarmproof.users.envelope.session import EnvelopeSession, NarrowIdSession, error_text

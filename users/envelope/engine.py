@@ -7,11 +7,11 @@ judge of every reply that is not. Replies in a declared layout are always decode
 import time
 from typing import Any, Final
 
-from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.state import Columns, Request
-from swarmproof.load.engine.stream import StreamConnection
-from swarmproof.load.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor
-from swarmproof.load.recording.statistics import Tally
+from swarmproof.client.engine.fast_path import FastPath, Times
+from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.stream import StreamConnection
+from swarmproof.client.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor
+from swarmproof.client.recording.statistics import Tally
 from swarmproof.protocols.envelope import Codec, EnvelopeCodec, echo_writer
 from swarmproof.protocols.envelope_layout import DEFAULT_LAYOUT
 from swarmproof.protocols.frames import LENGTH_BYTES, MAX_FRAME_BYTES

@@ -3,9 +3,9 @@
 import secrets
 from typing import Any, Final
 
-from swarmproof.load.connections.session import CodecSession
-from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.connections.session import CodecSession
+from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.protocols.envelope import Envelope, EnvelopeCodec, MsgType
 
 #: Unanswered ids are remembered up to this range. A wider one takes hours to wrap around.

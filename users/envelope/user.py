@@ -14,12 +14,12 @@ The calls (`echo`, `request`, `log`) and their checks are in client.py.
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from swarmproof.client.base import Client
+from swarmproof.client.calls.hooks import ConnectionHooks
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.payloads import Payloads
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
-from swarmproof.load.calls.hooks import ConnectionHooks
-from swarmproof.load.client import Client
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.payloads import Payloads
-from swarmproof.load.user import ProtocolUser
 from swarmproof.users.envelope.client import EnvelopeClient
 from swarmproof.users.envelope.engine import EnvelopeEngineConnection
 from swarmproof.users.envelope.layout import layout_of

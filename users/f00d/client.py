@@ -8,23 +8,23 @@ import gevent
 from tenacity import Retrying, retry_if_exception, stop_after_attempt, wait_exponential, wait_random
 lazy from locust import User
 
-from swarmproof.core.units import NS_PER_MS
-from swarmproof.load import options
-from swarmproof.load.calls.checking import CheckingClient
-from swarmproof.load.calls.connection_counts import count_connection
-from swarmproof.load.connections.base import BaseConnection
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.locust_adapter.task_starts import has_fresh_sessions
-from swarmproof.load.options import OptionMistake
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import (
+from swarmproof.client.calls.checking import CheckingClient
+from swarmproof.client.calls.connection_counts import count_connection
+from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import (
     CheckFailed,
     ConnectFailed,
     ConnectionLost,
     ReplyTimeout,
     RequestFailure,
 )
+from swarmproof.core.units import NS_PER_MS
+from swarmproof.load import options
+from swarmproof.load.locust_adapter.task_starts import has_fresh_sessions
+from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.f00d import MAGIC, PACKET_TAILS, RAW_ACK, TOGGLE, packet_heads, wrong_member
 from swarmproof.records.measurements.violations import PAYLOAD

@@ -10,21 +10,21 @@ from bisect import bisect_left
 from time import monotonic_ns
 from typing import Any, Final
 
-from swarmproof.core.units import NS_PER_MS
-from swarmproof.load.calls.connection_counts import count_connection
-from swarmproof.load.connections.session import Session
-from swarmproof.load.engine.descriptors import RECV_BYTES
-from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.state import Columns, Request
-from swarmproof.load.engine.stream import StreamConnection
-from swarmproof.load.recording.failures import (
+from swarmproof.client.calls.connection_counts import count_connection
+from swarmproof.client.connections.session import Session
+from swarmproof.client.engine.descriptors import RECV_BYTES
+from swarmproof.client.engine.fast_path import FastPath, Times
+from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.stream import StreamConnection
+from swarmproof.client.recording.failures import (
     CheckFailed,
     ConnectFailed,
     ReplyTimeout,
     RequestFailure,
     ServerError,
 )
-from swarmproof.load.recording.statistics import Tally
+from swarmproof.client.recording.statistics import Tally
+from swarmproof.core.units import NS_PER_MS
 from swarmproof.protocols.f00d import (
     ACK_HEAD,
     ACK_TAIL,

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final, NamedTuple
 
-from swarmproof.load.connections.session import CodecSession, Session
+from swarmproof.client.connections.session import CodecSession, Session
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.f00d import AckObjectDecoder, DecodeReason, RawAckDecoder, ack_form_of
 from swarmproof.records.measurements.violations import ACK
-from swarmproof.records.recorder import recorder
 
 MSG_ID_CHARS: Final = 16
 #: Twice as fast as the constructor of a named tuple.

@@ -20,12 +20,12 @@ from typing import Any, ClassVar
 
 from locust.env import Environment
 
+from swarmproof.client.base import Client
+from swarmproof.client.calls.hooks import is_usable
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
-from swarmproof.load.calls.hooks import is_usable
-from swarmproof.load.client import Client
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.user import ProtocolUser
 from swarmproof.users.f00d.client import F00DClient, wants_reuse
 from swarmproof.users.f00d.engine import F00DEngineConnection
 

@@ -4,9 +4,9 @@ import functools
 import sys
 from time import monotonic_ns
 
+from swarmproof.load.tracking.call_log import CallLog, current_log
 from swarmproof.protocols.grpc_codes import is_standard_read
-from swarmproof.records.tracking.call_log import CallLog, current_log
-from swarmproof.records.tracking.call_outcomes import GRPC, Answer, CallOutcome, Delivery, Kind, peer_of
+from swarmproof.records.histories.call_outcomes import GRPC, Answer, CallOutcome, Delivery, Kind, peer_of
 from swarmproof.users.grpc.failures import BadStatus, Cancelled, status_of
 from swarmproof.users.grpc.rpc import Method, Rpc
 

@@ -12,12 +12,12 @@ from weakref import ref
 import gevent
 from gevent.event import Event
 
-from swarmproof.load.connections.http2 import Unprocessed
-from swarmproof.load.recording.failures import RequestFailure, UserCodeRaised
-from swarmproof.load.recording.requests import ends_a_user
+from swarmproof.client.connections.http2 import Unprocessed
+from swarmproof.client.recording.failures import RequestFailure, UserCodeRaised
+from swarmproof.client.recording.requests import ends_a_user
+from swarmproof.load.tracking.stream_life import StreamLife
 from swarmproof.protocols.grpc import PREFIX_BYTES
 from swarmproof.protocols.http2.compression import Field
-from swarmproof.records.tracking.stream_life import StreamLife
 from swarmproof.users.grpc.accounts import Accounts
 from swarmproof.users.grpc.failures import CallFailure, Cancelled
 from swarmproof.users.grpc.rpc import Method, Rpc

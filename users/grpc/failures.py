@@ -2,10 +2,16 @@
 
 from typing import Final
 
+from swarmproof.client.connections.http2 import StreamReset
+from swarmproof.client.recording.failures import (
+    CheckFailed,
+    ReplyTimeout,
+    RequestFailure,
+    ServerRefused,
+    UserCodeRaised,
+)
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.redaction.names import HIDDEN, may_be_secret
-from swarmproof.load.connections.http2 import StreamReset
-from swarmproof.load.recording.failures import CheckFailed, ReplyTimeout, RequestFailure, ServerRefused, UserCodeRaised
-from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import CODE_OF_RESET, TOO_LARGE
 from swarmproof.protocols.grpc_codes import Code

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from gevent import Timeout
 
-from swarmproof.load.connections.http2 import MAX_MOVES, Exchange, StreamRefused, StreamReset, Unprocessed
-from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
+from swarmproof.client.connections.http2 import MAX_MOVES, Exchange, StreamRefused, StreamReset, Unprocessed
+from swarmproof.client.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.grpc import (
     CODE_OF_HTTP_STATUS,

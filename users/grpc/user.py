@@ -7,11 +7,11 @@ from typing import Any, ClassVar, Self
 lazy from locust import User
 lazy from locust.env import Environment
 
+from swarmproof.client.base import BaseClient, hurries
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
-from swarmproof.load.client import BaseClient, hurries
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.grpc import MAX_MESSAGE_BYTES
 from swarmproof.protocols.host import Host

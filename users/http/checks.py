@@ -4,11 +4,11 @@ from functools import partial
 from time import monotonic_ns
 from typing import Any, Final
 
-from swarmproof.load.recording.expectations import Wrong
-from swarmproof.load.recording.failures import CheckFailed, RequestFailure
+from swarmproof.client.recording.expectations import Wrong
+from swarmproof.client.recording.failures import CheckFailed, RequestFailure
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.internal_errors import bookkeeping, internal_errors
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import expect as expectations
 from swarmproof.users.http.caches import HINT, Sighting, may_be_cached
 from swarmproof.users.http.failures import BadStatus

@@ -9,14 +9,14 @@ import random
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import TlsFilter
-from swarmproof.load.engine.connection import dialling
-from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.state import Columns, Request
-from swarmproof.load.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
-from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
-from swarmproof.load.recording.statistics import Tally
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import TlsFilter
+from swarmproof.client.engine.connection import dialling
+from swarmproof.client.engine.fast_path import FastPath, Times
+from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES, StreamConnection
+from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
+from swarmproof.client.recording.statistics import Tally
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.users.http.cookies import Cookies

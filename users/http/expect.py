@@ -14,7 +14,7 @@ from collections.abc import Mapping, Set
 from types import FunctionType
 from typing import Any, Final
 
-from swarmproof.load.recording.expectations import Wrong, ask, wrong_fields
+from swarmproof.client.recording.expectations import Wrong, ask, wrong_fields
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS
 
 # Whether the usual types of expectation are about the status: `isinstance` is slow with abstract classes.

@@ -6,7 +6,7 @@ from weakref import ref
 
 from locust.contrib.fasthttp import LocustBadStatusCode
 
-from swarmproof.load.recording.failures import CheckFailed, ConnectFailed, RequestFailure
+from swarmproof.client.recording.failures import CheckFailed, ConnectFailed, RequestFailure
 
 
 class BadStatus(RequestFailure, LocustBadStatusCode):

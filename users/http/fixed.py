@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import gevent
 
+from swarmproof.client.base import Client
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed, RequestFailure
+from swarmproof.client.recording.requests import Recording
 from swarmproof.core.redaction.sent.collector import SENT
-from swarmproof.load.client import Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed, RequestFailure
-from swarmproof.load.recording.requests import Recording
-from swarmproof.load.timing.pace import REFUSED_PAUSE_S
+from swarmproof.load.scheduling.timing.pace import REFUSED_PAUSE_S
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.cookies import Cookies

@@ -4,7 +4,7 @@ Each request goes with an id of this process, unless the script sends one itself
 its request is right. One with the id of another request was meant for that one, or comes from a cache
 (`users.http.caches`). An id that is neither is the server's own, and tells nothing.
 
-An id is 32 hexadecimal digits, as a trace's: sixteen of the request (`load.connections.request_ids`); twelve that are
+An id is 32 hexadecimal digits, as a trace's: sixteen of the request (`client.connections.request_ids`); twelve that are
 the same for all processes of ours, so that no id that a server makes up is taken for one; four that are a checksum of
 the URL's path and query, so that any process can tell what was requested.
 
@@ -20,7 +20,7 @@ from re import compile as pattern
 from typing import Final
 from zlib import crc32
 
-from swarmproof.load.connections.request_ids import IdSpace, request_ids
+from swarmproof.client.connections.request_ids import IdSpace, request_ids
 from swarmproof.records.measurements.violations import CROSSED, DUPLICATE
 
 HEADERS: Final = ("X-Request-Id", "traceparent")

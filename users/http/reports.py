@@ -7,18 +7,18 @@ from typing import Any
 from gevent import GreenletExit, getcurrent
 from locust.exception import CatchResponseError, LocustError, ResponseError
 
+from swarmproof.client.recording.failures import UserCodeRaised
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.raised_blocks import fail_if_unhandled, is_stream_given_up
 from swarmproof.load.locust_adapter.http_clients.session_calls import leave_observed, note_decision
 from swarmproof.load.locust_adapter.listeners import ENDINGS
 from swarmproof.load.locust_adapter.runtime.hidden_exceptions import note_hidden_exception
-from swarmproof.load.recording.failures import UserCodeRaised
+from swarmproof.load.tracking.lineage import note_failure
+from swarmproof.load.tracking.stream_life import StreamLife
+from swarmproof.load.tracking.user_life import count_redirect
+from swarmproof.records.histories.call_outcomes import CallOutcome
 from swarmproof.records.service.control_counts import control_counts
-from swarmproof.records.tracking.call_outcomes import CallOutcome
-from swarmproof.records.tracking.lineage import note_failure
-from swarmproof.records.tracking.stream_life import StreamLife
-from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.recording import HttpRecording, epoch_s
 
 # The arguments of Locust's request event. A script may add others for its listeners.

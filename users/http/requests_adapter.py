@@ -10,8 +10,8 @@ import requests
 from requests.adapters import HTTPAdapter
 from urllib3 import HTTPHeaderDict, HTTPResponse
 
-from swarmproof.load.connections.trust import Trust
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.client.connections.trust import Trust
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.messages.encoder import body_of, encoder_for
 from swarmproof.users.http.messages.urls import parse_base

@@ -17,14 +17,14 @@ from locust.exception import LocustError
 from requests.cookies import RequestsCookieJar
 from requests.utils import get_encoding_from_headers
 
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.load.tracking.stream_life import fails_block, mark_counted
+from swarmproof.load.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, check_response, is_event_stream
 from swarmproof.protocols.http_parsing.heads import Head
 from swarmproof.protocols.json_text import load_as_stdlib
 from swarmproof.records.service.routes import Destination
-from swarmproof.records.tracking.stream_life import fails_block, mark_counted
-from swarmproof.records.tracking.timed_events import ALREADY_READ, timed_events
 from swarmproof.users.http.cookies import cookies_of
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Template
 from swarmproof.users.http.messages.reader import Answer

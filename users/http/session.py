@@ -12,18 +12,18 @@ from typing import Any, Final, NamedTuple
 from gevent import Timeout, getcurrent
 from geventhttpclient.header import Headers
 
-from swarmproof.load.connections.call import Call
+from swarmproof.client.connections.call import Call
+from swarmproof.client.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.diversions import destination_of, with_passed_pages
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import IDLE_FROM_NS, observe_resend
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS, intercept, note_response
-from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, log_for
+from swarmproof.load.tracking.latest_reply import LATEST_REPLY
+from swarmproof.load.tracking.redirect_steps import FOLLOWING, count_step
+from swarmproof.load.tracking.stream_life import never_began
+from swarmproof.load.tracking.user_life import count_redirect
+from swarmproof.records.histories.call_outcomes import READING
 from swarmproof.records.service.control_counts import control_counts
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, log_for
-from swarmproof.records.tracking.call_outcomes import READING
-from swarmproof.records.tracking.latest_reply import LATEST_REPLY
-from swarmproof.records.tracking.redirect_steps import FOLLOWING, count_step
-from swarmproof.records.tracking.stream_life import never_began
-from swarmproof.records.tracking.user_life import count_redirect
 from swarmproof.users.http.checks import judge
 from swarmproof.users.http.expect import check_form, names_status
 from swarmproof.users.http.failures import BadUrl, Malformed

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from http.cookiejar import Cookie
 from typing import Any, Self
 
-from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.load.timing import open_load
-from swarmproof.load.timing.departures import departures_of_this_thread
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.load.scheduling.timing import open_load
+from swarmproof.load.scheduling.timing.departures import departures_of_this_thread
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.messages.encoder import Encoder, basic_auth
 from swarmproof.users.http.messages.urls import parse_base
@@ -115,7 +115,7 @@ class SessionState(Verbs):
 
     auth = property(None, _set_auth, doc="Assign (user, password) for basic authentication, or None. Write-only.")
 
-    # -- a user's life (swarmproof.load.user) -----------------------------------------------------------------------
+    # -- a user's life (swarmproof.client.user) -----------------------------------------------------------------------
 
     @property
     def request_event(self) -> Any:

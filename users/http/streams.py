@@ -13,12 +13,12 @@ from typing import Any, Final, Self
 from gevent import GreenletExit, get_hub, getcurrent
 from gevent.exceptions import ConcurrentObjectUseError
 
+from swarmproof.client.recording.failures import ReplyTimeout, RequestFailure
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.recording.failures import ReplyTimeout, RequestFailure
-from swarmproof.load.timing.pace import pause_openly
+from swarmproof.load.scheduling.timing.pace import pause_openly
+from swarmproof.load.tracking.stream_life import StreamLife
+from swarmproof.load.tracking.timed_events import RawEvents
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.tracking.stream_life import StreamLife
-from swarmproof.records.tracking.timed_events import RawEvents
 from swarmproof.users.http.failures import BadEventStream
 from swarmproof.users.http.messages.decoding import Decoder, cut_off, decoder_of, pieces
 

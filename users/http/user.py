@@ -17,13 +17,13 @@ from geventhttpclient.client import HTTPClientPool
 from locust.env import Environment
 from locust.user.users import RestMixin
 
+from swarmproof.client.base import hurries, wants_kernel_times
+from swarmproof.client.connections.trust import Trust
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.engine.loop import engine_of_this_thread
+from swarmproof.client.engine.turns import turns_of
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
-from swarmproof.load.client import hurries, wants_kernel_times
-from swarmproof.load.connections.trust import Trust
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.engine.loop import engine_of_this_thread
-from swarmproof.load.engine.turns import turns_of
-from swarmproof.load.user import ProtocolUser
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import BadHost
 from swarmproof.users.http.exchange import HttpEngineConnection

@@ -20,13 +20,11 @@ from typing import Any, ClassVar, Final, Self, TypeGuard
 import gevent
 lazy from locust import User
 
-from swarmproof.core.units import NS_PER_S
-from swarmproof.load import options
-from swarmproof.load.client import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, BaseClient
-from swarmproof.load.connections.node_choice import NodeChoice
-from swarmproof.load.connections.request_ids import request_ids
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import (
+from swarmproof.client.base import BUSY_BACKOFF_MAX_S, BUSY_BACKOFF_S, BUSY_RETRIES, BaseClient
+from swarmproof.client.connections.node_choice import NodeChoice
+from swarmproof.client.connections.request_ids import request_ids
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import (
     CheckFailed,
     ConnectFailed,
     ConnectionLost,
@@ -34,8 +32,11 @@ from swarmproof.load.recording.failures import (
     RequestFailure,
     ServerRefused,
 )
-from swarmproof.load.recording.requests import Recording, ends_a_user
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.recording.requests import Recording, ends_a_user
+from swarmproof.client.recording.servers_words import servers_words
+from swarmproof.core.units import NS_PER_S
+from swarmproof.load import options
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import (
     APPEND,
@@ -58,7 +59,6 @@ from swarmproof.protocols.kv import (
 from swarmproof.records.histories import operations
 from swarmproof.records.histories.writers import Writer, record_writer
 from swarmproof.records.measurements.violations import TYPE
-from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.store import Standing, Store
 from swarmproof.users.kv.cluster import Cluster, Node
 from swarmproof.users.kv.reading import Reading

@@ -8,13 +8,13 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.connection import Connection
-from swarmproof.load.connections.node_choice import NodeChoice
-from swarmproof.load.connections.opening import OnAttempt
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import ConnectFailed, RequestFailure
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.node_choice import NodeChoice
+from swarmproof.client.connections.opening import OnAttempt
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import ConnectFailed, RequestFailure
 from swarmproof.protocols.envelope import SERVER_AT_CAPACITY
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.kv import BUSY, ERROR, STATUS, KvCodec, KvReply, KvRequest, Leader

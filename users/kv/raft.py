@@ -8,17 +8,17 @@ from typing import ClassVar
 
 from locust.env import Environment
 
-from swarmproof.core.registry import load_class
-from swarmproof.load import options
-from swarmproof.load.client import BaseClient, Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.recording.failures import (
+from swarmproof.client.base import BaseClient, Client
+from swarmproof.client.connections.session import Session
+from swarmproof.client.recording.failures import (
     CheckFailed,
     ConnectFailed,
     ConnectionLost,
     ReplyTimeout,
     ServerRefused,
 )
+from swarmproof.core.registry import load_class
+from swarmproof.load import options
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import KvReply, KvRequest

@@ -8,11 +8,11 @@ from typing import Any, ClassVar, cast
 from locust import events
 from locust.env import Environment
 
+from swarmproof.client.user import ProtocolUser
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.parts import available_classes
 from swarmproof.load.own_options import own_name
-from swarmproof.load.timing.pace import Pace
-from swarmproof.load.user import ProtocolUser
+from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import OK, KvReply
 from swarmproof.records.durations import parse_duration_s

@@ -5,13 +5,13 @@ from collections.abc import Collection
 from functools import partial
 from typing import Any, Final
 
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.pushes import Pushes
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.calls.pushes import Pushes
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import ConnectionLost
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import ConnectionLost
-from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.graphql_documents import operation_of
 from swarmproof.protocols.calls.graphql_ws import (
     LEGACY_SUBPROTOCOL,

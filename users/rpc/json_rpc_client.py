@@ -10,22 +10,22 @@ from gevent import getcurrent
 from orjson import dumps, loads
 lazy from locust import User
 
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.connections.batched import BatchedConnection
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
 from swarmproof.core.redaction.sent.collector import SENT
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.connections.batched import BatchedConnection
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.recording.expectations import ANY
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.tracking.call_log import LISTENERS, request_key, skips
+from swarmproof.load.tracking.latest_reply import LATEST_REPLY
 from swarmproof.protocols.calls.framing import ContentLength, Framing, Lines
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.messages import ReceivedReply, Reply
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.json_text import DIGITS_ALIKE, LONG_DIGITS, SAMPLE, SAMPLED_DIGITS, load_as_stdlib
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_TEXT
-from swarmproof.records.tracking.call_log import LISTENERS, request_key, skips
-from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from swarmproof.users.rpc.sessions import WebSocketRpcSession
 from swarmproof.users.rpc.user import MethodClient
 lazy from swarmproof.users.rpc.json_rpc import JsonRpcUser

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.framing import Framing
 from swarmproof.protocols.calls.messages import Message, as_bytes, with_received

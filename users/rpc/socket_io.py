@@ -6,12 +6,12 @@ from functools import cached_property
 from time import monotonic_ns
 from typing import Any, Final
 
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import RequestFailure, ServerError
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.connections.transport import Endpoint
 from swarmproof.load.options import OptionMistake
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import RequestFailure, ServerError
 from swarmproof.protocols.calls.messages import error_reply
 from swarmproof.protocols.calls.socket_io import SocketIOCodec, event_name
 from swarmproof.protocols.errors import AccessDenied, LocalProtocolError, RemoteProtocolError

@@ -3,20 +3,20 @@
 from collections.abc import Collection
 from typing import Any, ClassVar, Final
 
+from swarmproof.client.base import BaseClient, hurries
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.batched import BatchedConnection
+from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.request_ids import SmallIds
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
 from swarmproof.core.redaction.messages import secrets_in_headers
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.redaction.shared_logins import remember_login
 from swarmproof.load import options
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import BaseClient, hurries
-from swarmproof.load.connections.batched import BatchedConnection
-from swarmproof.load.connections.connection import Connection
-from swarmproof.load.connections.request_ids import SmallIds
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.expectations import ANY
 from swarmproof.protocols.calls.codec import MessageCodec
 from swarmproof.protocols.calls.framing import Framing
 from swarmproof.protocols.host import Host

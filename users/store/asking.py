@@ -8,14 +8,14 @@ from functools import partial
 from time import monotonic_ns
 from typing import Any, Final, NamedTuple, TypedDict, Unpack
 
-from swarmproof.load.recording.failures import ConnectFailed, ServerRefused
-from swarmproof.load.recording.requests import Recording
+from swarmproof.client.recording.failures import ConnectFailed, ServerRefused
+from swarmproof.client.recording.requests import Recording
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.kv import GET, NOT_LEADER, PUT, UNKNOWN, KvReply
 from swarmproof.protocols.kv import OK as ANSWERED
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.measurements.request_names import NOT_DONE_SUFFIX
-from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.answering import Question
 from swarmproof.targets.stores.store import Store
 from swarmproof.users.kv.client import NO_LEADER, OUTCOME_UNKNOWN, Attempts, KvClient, OutcomeUnknown

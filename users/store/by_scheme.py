@@ -5,8 +5,8 @@ from typing import Any
 
 from locust.env import Environment
 
+from swarmproof.client.base import BaseClient
 from swarmproof.load import options
-from swarmproof.load.client import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host, parse_host
 from swarmproof.targets.stores.address import Login

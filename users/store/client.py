@@ -15,8 +15,8 @@ from typing import Any, Self
 import gevent
 lazy from locust import User
 
-from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.kv import CAS_FAILED, NOT_FOUND, NOT_LEADER, OK, UNKNOWN, KvReply, KvRequest
 from swarmproof.records.histories.operations import CONDITION_FAILED, FAIL

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import gevent
 from gevent.lock import RLock
 
-from swarmproof.load.connections.transport import words_for
-from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.connections.transport import words_for
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.protocols.host import Host
 from swarmproof.targets.stores.address import Login
 from swarmproof.targets.stores.answering import words_of

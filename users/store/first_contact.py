@@ -3,7 +3,7 @@
 from contextlib import closing
 from typing import Any
 
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.targets.stores.housekeeping import listens
 from swarmproof.users.store.client import StoreClient
 from swarmproof.users.store.connections import NoAnswer

@@ -21,7 +21,7 @@ import copy
 from collections.abc import Collection
 from typing import Any, cast
 
-from swarmproof.load.client import BaseClient
+from swarmproof.client.base import BaseClient
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.targets.stores.store import Store

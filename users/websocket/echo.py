@@ -8,15 +8,15 @@ matched by their order.
 import random
 from typing import Any, ClassVar, Final, NamedTuple
 
+from swarmproof.client.base import Client, first_difference
+from swarmproof.client.calls.hooks import ConnectionHooks
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.engine.state import Request
+from swarmproof.client.payloads import random_text
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.load import options
-from swarmproof.load.calls.hooks import ConnectionHooks
-from swarmproof.load.client import Client, first_difference
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.engine.state import Request
-from swarmproof.load.payloads import random_text
-from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.records.measurements.violations import PAYLOAD, TYPE
 from swarmproof.users.websocket.echo_engine import WebSocketEchoEngineConnection
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser

@@ -6,11 +6,11 @@ That is what nearly every server sends; a fragmented or padded answer is as good
 import random
 from typing import Any, Final
 
-from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.state import Columns, Request
-from swarmproof.load.engine.stream import StreamConnection
-from swarmproof.load.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor, text_pool
-from swarmproof.load.recording.statistics import Tally
+from swarmproof.client.engine.fast_path import FastPath, Times
+from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.stream import StreamConnection
+from swarmproof.client.payloads import POOL_BYTES, STRIDE, random_pool, shared_cursor, text_pool
+from swarmproof.client.recording.statistics import Tally
 from swarmproof.protocols.websocket import CLIENT_FRAMES, FIN_BINARY, FIN_TEXT, unmasked_frame
 
 _ID_CHARS: Final = 16

@@ -14,9 +14,9 @@ import gevent
 from gevent import GreenletExit
 from gevent.event import AsyncResult
 
-from swarmproof.load.connections.opening import CLOSED_BY_SERVER
-from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.load.recording.requests import Recording
+from swarmproof.client.connections.opening import CLOSED_BY_SERVER
+from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
+from swarmproof.client.recording.requests import Recording
 from swarmproof.records.durations import parse_duration_s
 
 NAME: Final = "ping"

@@ -23,22 +23,28 @@ from locust import User
 from locust.env import Environment
 from websocket import ABNF
 
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.opening import CLOSED_BY_SERVER, loss
+from swarmproof.client.connections.url_options import hide_secrets_of, take_tls
+from swarmproof.client.recording.failures import (
+    ConnectFailed,
+    ConnectionLost,
+    ReplyTimeout,
+    RequestFailure,
+    ServerError,
+)
+from swarmproof.client.recording.requests import Recording
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss
-from swarmproof.load.connections.url_options import hide_secrets_of, take_tls
-from swarmproof.load.extension import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.locust_adapter.task_starts import add_wait, note_request, note_request_end
 from swarmproof.load.locust_adapter.visits.leftovers import close_after_visit
-from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, ReplyTimeout, RequestFailure, ServerError
-from swarmproof.load.recording.requests import Recording
+from swarmproof.load.process import attachment  # noqa: F401  (adds --threshold and the records to plain `locust`)
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.tracking.call_log import unobserved
+from swarmproof.load.tracking.peer_watch import PeerWatch
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.records.internal_errors import bookkeeping
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, REFUSED_CERTIFICATE
-from swarmproof.records.tracking.call_log import unobserved
-from swarmproof.records.tracking.peer_watch import PeerWatch
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, port_of
 from swarmproof.users.websocket.library_calls import LibraryCalls, stated
 

@@ -11,9 +11,9 @@ from typing import Any, Final, NamedTuple, cast
 
 from greenlet import getcurrent
 
+from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, CallLog, current_log
 from swarmproof.protocols.calls.messages import ErrorReply, as_bytes
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, CallLog, current_log
-from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery, Kind
+from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Delivery, Kind
 
 #: Of a block with more messages, the oldest stay without a reply.
 _MAX_CALLS: Final = 1_024

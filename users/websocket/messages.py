@@ -26,26 +26,26 @@ from weakref import WeakKeyDictionary
 from gevent import getcurrent
 from gevent.event import Event
 
-from swarmproof.core.redaction.sent.collector import SENT
-from swarmproof.load import options
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import Client
-from swarmproof.load.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import (
+from swarmproof.client.base import Client
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.request_ids import JSON_BITS, SmallIds, json_request_ids, needs_small_ids
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import (
     RequestFailure,
     ServerError,
 )
+from swarmproof.core.redaction.sent.collector import SENT
+from swarmproof.load import options
+from swarmproof.load.tracking.call_log import OBSERVERS
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.json_rpc import error_object_in
 from swarmproof.protocols.calls.messages import UNREADABLE, ErrorReply, Push, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
-from swarmproof.records.tracking.call_log import OBSERVERS
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 
 #: The ids of subscriptions: 1, 2, 3. Those of requests begin at a large random number.

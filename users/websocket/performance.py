@@ -11,12 +11,12 @@ from typing import Any, ClassVar, Final, NamedTuple
 import orjson
 from locust.runners import WorkerRunner
 
+from swarmproof.client.base import Client
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.payloads import Payloads, random_text
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.load import options
-from swarmproof.load.client import Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.payloads import Payloads, random_text
-from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
 from swarmproof.users.websocket.user import WebSocketSession, WebSocketUser
 

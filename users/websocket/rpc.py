@@ -14,11 +14,11 @@ Every reply's id and shape are checked. The calls of `self.client` also check th
 import random
 from typing import Any, ClassVar, Final
 
+from swarmproof.client.base import Client
+from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.engine.connection import EngineConnection
+from swarmproof.client.engine.state import Request
 from swarmproof.load import options
-from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import Client
-from swarmproof.load.engine.connection import EngineConnection
-from swarmproof.load.engine.state import Request
 from swarmproof.users.websocket.rpc_client import WebSocketRpcClient
 from swarmproof.users.websocket.rpc_engine import WebSocketRpcEngineConnection
 from swarmproof.users.websocket.user import WebSocketUser

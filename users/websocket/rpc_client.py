@@ -9,14 +9,14 @@ from typing import Any, Final, NamedTuple, cast
 
 lazy from locust import User
 
+from swarmproof.client.calls.silence import SilenceHint
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import RequestFailure, ServerError
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load import options
-from swarmproof.load.calls.silence import SilenceHint
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import RequestFailure, ServerError
-from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, error_reply
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, RpcAnswer, RpcResult
 from swarmproof.protocols.json_text import dump_json, load_json

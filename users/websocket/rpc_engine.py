@@ -14,12 +14,12 @@ from typing import Any, Final
 
 import orjson
 
-from swarmproof.load.engine.descriptors import RECV_BYTES
-from swarmproof.load.engine.fast_path import FastPath, Times
-from swarmproof.load.engine.state import Columns, Request
-from swarmproof.load.engine.stream import StreamConnection
-from swarmproof.load.payloads import POOL_BYTES, STRIDE, shared_cursor, text_pool
-from swarmproof.load.recording.statistics import Tally
+from swarmproof.client.engine.descriptors import RECV_BYTES
+from swarmproof.client.engine.fast_path import FastPath, Times
+from swarmproof.client.engine.state import Columns, Request
+from swarmproof.client.engine.stream import StreamConnection
+from swarmproof.client.payloads import POOL_BYTES, STRIDE, shared_cursor, text_pool
+from swarmproof.client.recording.statistics import Tally
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import MAX_DEPTH, load_json
 from swarmproof.protocols.rpc import Dialect, RequestWriter, RpcReply, decode_reply

@@ -2,8 +2,8 @@
 
 from typing import Any, Final
 
-from swarmproof.load.connections import request_ids
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.client.connections import request_ids
+from swarmproof.client.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import as_bytes
 from swarmproof.protocols.calls.reference_rpc import DialectsSeen, OtherDialect, ReferenceRpcCodec, RpcAnswer, RpcResult
 from swarmproof.protocols.json_text import load_json

@@ -11,10 +11,10 @@ from typing import Any, ClassVar, Final, Literal
 
 import orjson
 
-from swarmproof.load.client import Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import RequestFailure, ServerRefused
+from swarmproof.client.base import Client
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import RequestFailure, ServerRefused
 from swarmproof.protocols.websocket import Closed
 from swarmproof.records.measurements.violations import PAYLOAD
 from swarmproof.users.websocket.echo import (

@@ -15,18 +15,18 @@ from typing import Any, ClassVar, Final, NamedTuple
 
 lazy from locust import User
 
+from swarmproof.client.base import Client
+from swarmproof.client.calls.answers import Answer
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.calls.hooks import PushHooks
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.client.recording.failures import RequestFailure, ServerError
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.core.text_files import open_text
 from swarmproof.load import options
-from swarmproof.load.calls.answers import Answer
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.calls.hooks import PushHooks
-from swarmproof.load.client import Client
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.expectations import ANY
-from swarmproof.load.recording.failures import RequestFailure, ServerError
-from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.protocols.calls.messages import ErrorReply, Push, Reply, as_bytes
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.tool_call import (

@@ -5,8 +5,8 @@ from typing import Any, Final, NamedTuple
 
 from websockets.frames import CloseCode
 
-from swarmproof.load.connections import request_ids
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.client.connections import request_ids
+from swarmproof.client.connections.transport import Endpoint
 from swarmproof.protocols.calls.messages import ErrorReply, Push, as_bytes, with_received
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.json_text import TOO_MANY_DIGITS

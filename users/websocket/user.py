@@ -7,12 +7,12 @@ from typing import Any, ClassVar, Final
 
 from websockets.frames import CloseCode
 
+from swarmproof.client.base import BaseClient
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import ConnectionLost
+from swarmproof.client.user import ProtocolUser, endpoint_of, with_tls
 from swarmproof.load import options
-from swarmproof.load.client import BaseClient
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import ConnectionLost
-from swarmproof.load.user import ProtocolUser, endpoint_of, with_tls
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.host import Host
 from swarmproof.protocols.websocket import (

@@ -14,13 +14,13 @@ from swarmproof.judge.checks.availability import election
 from swarmproof.judge.verdict import INVALID, VALID
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run.invocation import Invocation, Way
-from swarmproof.running.api.execution import open_plan, plan_file
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.networks import choose_network
-from swarmproof.running.plan.schema import Plan
-from swarmproof.running.request import RunRequest
-from swarmproof.running.run import supervise
+from swarmproof.supervisor.api.execution import open_plan, plan_file
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.fault_table import FaultTable
+from swarmproof.supervisor.plan.networks import choose_network
+from swarmproof.supervisor.plan.schema import Plan
+from swarmproof.supervisor.request import RunRequest
+from swarmproof.supervisor.run import supervise
 
 ELECTION_WITHIN_S: Final = 5.0
 #: The load before the kill, and again after the latest permitted election.

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from swarmproof.protocols.default_schemes import SCHEME_OF_CLASS, SCHEME_OF_SCENARIO
 from swarmproof.protocols.host_forms import without_tls
-from swarmproof.running.launcher.scenarios import SCENARIOS_PACKAGE
+from swarmproof.supervisor.launcher.scenarios import SCENARIOS_PACKAGE
 
 
 def schemes_in(locustfile: Path) -> list[str]:

@@ -12,7 +12,7 @@ from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import without_tls
-from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.supervisor.plan.for_locustfile import toml_text
 from swarmproof.systems.compose.cli import USUAL_NAMES, Model, read_model
 from swarmproof.systems.compose.files import selection
 from swarmproof.systems.compose.files.definition import COMPLETED, Definition, NotIsolatable, has_job_name, replicas

@@ -10,7 +10,7 @@ from swarmproof.commands.new.fault_time import fault_time
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.protocols.host_forms import HostForm, Node, with_scheme
-from swarmproof.running.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
+from swarmproof.supervisor.plan.for_locustfile import LOCUSTFILE_SUFFIX, toml_text
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES, port_of
 
 DEFAULT_PORT: Final = 8000

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from importlib import resources
 from pathlib import Path
 
-from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.supervisor.plan.for_locustfile import toml_text
 
 #: As long as names in reports and tables stay readable.
 MAX_NAME_CHARS = 40

@@ -15,9 +15,9 @@ from swarmproof.core.exit_codes import EXIT_HARNESS
 from swarmproof.judge.verdict import INVALID, MISSED, UNKNOWN, VALID
 from swarmproof.records.run_directory import LATEST
 from swarmproof.records.storage.replacing import set_aside
-from swarmproof.running.api import runner
-from swarmproof.running.api.errors import RunError, RunTimeout
-from swarmproof.running.plan.errors import PlanError
+from swarmproof.supervisor.api import runner
+from swarmproof.supervisor.api.errors import RunError, RunTimeout
+from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.targets.runtime.errors import TargetError
 
 # The servers plant a bug only when the environment says so, too (servers/bugs/planting.py).

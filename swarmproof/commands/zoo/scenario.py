@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from swarmproof.faults.scheduling.schedule import parse_fault
-from swarmproof.running.plan.toml import dump_toml
+from swarmproof.supervisor.plan.toml import dump_toml
 
 Option = str | int | float | bool
 

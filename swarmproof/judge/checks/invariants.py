@@ -16,6 +16,7 @@ from swarmproof.judge.history import FAILED_CAS, GET, STATUS_OK
 from swarmproof.judge.kinds import UNREAD_DATA
 from swarmproof.judge.observations.accounting import Accounting
 from swarmproof.judge.verdict import INVALID, INVARIANT, UNKNOWN, VALID, Examined, grouped
+from swarmproof.records.histories.call_outcomes import READING
 from swarmproof.records.histories.ledgers import LEDGER, STALLED_LEDGER
 from swarmproof.records.measurements.evidence import DIVERSIONS_KEPT
 from swarmproof.records.measurements.latency import LatencyStore
@@ -26,7 +27,6 @@ from swarmproof.records.run.load_kinds import SETUP_REMEDY
 from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import InvariantOutcome, LoadEffects
 from swarmproof.records.service.routes import shown_page
-from swarmproof.records.tracking.call_outcomes import READING
 lazy from swarmproof.judge.checks.consistency import beside_keys
 
 #: So few requests of one name can all fail by chance, as during a fault.

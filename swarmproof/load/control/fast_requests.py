@@ -13,7 +13,7 @@ from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_o
 from swarmproof.load.locust_adapter.runtime.optimizations import Obstacle
 from swarmproof.load.own_options import own_option
 from swarmproof.load.run_settings import RunSettings
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run.load_kinds import FAST_REQUESTS_UNUSED
 
 logger = logging.getLogger("swarmproof.fleet")

@@ -17,8 +17,8 @@ from swarmproof.load.locust_adapter.runners import wrap_shutdown
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
 from swarmproof.load.locust_adapter.users import SpikeGroup
 from swarmproof.load.locust_adapter.visits.slots import slot_of
-from swarmproof.load.observing.script_endings import note_quit
-from swarmproof.records.tracking.lineage import lineage
+from swarmproof.load.script.script_endings import note_quit
+from swarmproof.load.tracking.lineage import lineage
 
 _POLL_S: Final = 0.01
 

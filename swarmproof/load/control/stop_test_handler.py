@@ -12,7 +12,7 @@ from locust.runners import MasterRunner, Runner, WorkerRunner
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.listeners import prepend_listener
 from swarmproof.load.locust_adapter.stop_requests import watch_stop_requests
-from swarmproof.load.observing.script_endings import note_quit
+from swarmproof.load.script.script_endings import note_quit
 from swarmproof.records.measurements.evidence import TEXT_KEPT
 from swarmproof.records.run.load_kinds import EARLY_END
 from swarmproof.records.run.observations import Observation, append_observation

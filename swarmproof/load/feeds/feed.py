@@ -38,8 +38,8 @@ from swarmproof.load.locust_adapter.runtime.owners import follow_owners
 from swarmproof.load.setups.registry import SETUPS, Setup, SetupError
 from swarmproof.load.setups.values import decode, hide_secrets
 from swarmproof.load.startup.used_files import FEED_FILES
+from swarmproof.load.tracking.user_life import note_row
 from swarmproof.records.storage.values import read_json
-from swarmproof.records.tracking.user_life import note_row
 
 __all__ = ["Feed", "FeedError", "FeedUsedUp"]
 

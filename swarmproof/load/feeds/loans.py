@@ -11,7 +11,7 @@ from gevent import Greenlet, get_hub, getcurrent
 from locust import User
 
 from swarmproof.load.locust_adapter.runtime.owners import is_stopping, owner_of, when_started
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 #: The user's greenlet, and the one that has asked for the rows, if that is another.
 _Holders = tuple[Any, ...]

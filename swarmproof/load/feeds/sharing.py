@@ -26,9 +26,9 @@ from numpy.random import default_rng  # `np.random` would import it during the l
 
 from swarmproof.load.feeds.errors import FeedError
 from swarmproof.load.feeds.rows import Rows, SetupRows
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.user_life import life_of
 from swarmproof.records.run.load_info import UsedUpFeed
-from swarmproof.records.tracking.user_life import life_of
 
 logger = logging.getLogger(__name__)
 

@@ -11,7 +11,7 @@ from locust.runners import Runner, WorkerRunner
 
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.runtime.owners import observe_starts
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 
 #: Is called with the method that it replaces.
 Wrapper = Callable[[Callable[[], None]], None]

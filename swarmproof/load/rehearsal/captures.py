@@ -5,10 +5,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from swarmproof.client.connections.transport import NOT_TLS_REASONS
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.logs import MARGIN_BYTES
-from swarmproof.load.connections.transport import NOT_TLS_REASONS
-from swarmproof.load.observing.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.script.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.tracking.exception_state import exception_state
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.records.examples.exchange import (
     LINE_CHARS,
@@ -21,7 +22,6 @@ from swarmproof.records.examples.exchange import (
 )
 from swarmproof.records.examples.steps import Request
 from swarmproof.records.service.routes import shown_page
-from swarmproof.records.tracking.exception_state import exception_state
 
 _MAX_BYTES: Final = DETAILED_CHARS + MARGIN_BYTES
 #: So many of the pushes that came instead of a reply are shown.

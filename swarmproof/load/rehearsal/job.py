@@ -15,7 +15,6 @@ from swarmproof.load.locust_adapter.runners import watch_failures
 from swarmproof.load.locust_adapter.runtime.debugger import debug_on
 from swarmproof.load.locust_adapter.runtime.sleeps import intercept_sleeps
 from swarmproof.load.locust_adapter.task_walk import dispatch_no_users, walk_task_sets
-from swarmproof.load.observing.script_source import is_script_function
 from swarmproof.load.own_options import own_name
 from swarmproof.load.rehearsal.console import DebuggerConsole
 from swarmproof.load.rehearsal.hooks import Rehearsal
@@ -23,6 +22,7 @@ from swarmproof.load.rehearsal.journal import Journal
 from swarmproof.load.rehearsal.sleeps import ScriptSleeps
 from swarmproof.load.rehearsal.time_limit import TimeLimits
 from swarmproof.load.rehearsal.users import rehearse_users
+from swarmproof.load.script.script_source import is_script_function
 from swarmproof.load.startup.jobs import TryJob
 from swarmproof.records.examples.steps import Finished, write_entry
 

@@ -16,28 +16,28 @@ from weakref import WeakKeyDictionary
 
 from gevent import get_hub, getcurrent
 
+from swarmproof.client.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.core.redaction.credentials import Credentials
 from swarmproof.core.redaction.sent.collector import SENT
 from swarmproof.load.locust_adapter.http_clients.caught_responses import was_entered
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion_of
-from swarmproof.load.observing.exchanges import DETAILED_CHARS, RawExchange
-from swarmproof.load.observing.observers import is_observing
-from swarmproof.load.observing.script_exceptions import is_users, place_of
-from swarmproof.load.recording.failures import ConnectFailed, SetupFailed, UserCodeRaised
 from swarmproof.load.rehearsal.captures import Capture, Traffic
 from swarmproof.load.rehearsal.logins import Logins
 from swarmproof.load.rehearsal.variables import script_frames, values_at
+from swarmproof.load.script.exchanges import DETAILED_CHARS, RawExchange
+from swarmproof.load.script.observers import is_observing
+from swarmproof.load.script.script_exceptions import is_users, place_of
+from swarmproof.load.tracking.call_log import current_log
+from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.lineage import lineage
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.examples.exchange import REPLY_CHARS, safe_text
 from swarmproof.records.examples.steps import DENIED, Began, Request, Step, write_entry
 from swarmproof.records.internal_errors import message_of
 from swarmproof.records.measurements.roles import CONNECT
 from swarmproof.records.measurements.violations import INFORMATIONAL, Violation
-from swarmproof.records.recorder import recorder
 from swarmproof.records.service.rhythm import overdue_after_ns
-from swarmproof.records.tracking.call_log import current_log
-from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.lineage import lineage
-from swarmproof.records.tracking.script_objects import attribute_of
 
 #: A step keeps so many requests, then as many failed ones, and always its latest. The same limits its problems.
 _MAX_REQUESTS: Final = 20

@@ -11,9 +11,9 @@ from types import FrameType
 from typing import Final
 
 from swarmproof.load.locust_adapter.task_walk import BRIEF_WAIT_S
-from swarmproof.load.observing.script_exceptions import is_users
 from swarmproof.load.rehearsal.journal import Journal
 from swarmproof.load.rehearsal.time_limit import TimeLimits
+from swarmproof.load.script.script_exceptions import is_users
 from swarmproof.records.examples.steps import Alive, write_entry
 
 #: A step that has slept for so many time limits is stopped, since it may be an endless loop.

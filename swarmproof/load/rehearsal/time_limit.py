@@ -11,8 +11,8 @@ from typing import Any, Final
 import gevent
 
 from swarmproof.core.portable import system
-from swarmproof.load.observing.script_exceptions import is_users
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.script.script_exceptions import is_users
 
 _POLL_S: Final = 0.1
 #: The time for a stopped step's `finally` blocks.

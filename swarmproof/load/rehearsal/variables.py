@@ -15,8 +15,8 @@ from swarmproof.core.read_only import ReadOnlyDict, ReadOnlyList
 from swarmproof.core.redaction import HIDDEN
 from swarmproof.core.redaction.logs import MARGIN_BYTES
 from swarmproof.core.redaction.names import is_secret
-from swarmproof.load.observing.script_exceptions import is_users
 from swarmproof.load.rehearsal.hooks import Rehearsal
+from swarmproof.load.script.script_exceptions import is_users
 from swarmproof.records.examples.exchange import REPLY_CHARS
 
 _MAX_VALUES: Final = 8

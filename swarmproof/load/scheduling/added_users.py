@@ -15,7 +15,7 @@ from locust.runners import locust_exception_handler
 from swarmproof.load.locust_adapter.users import SpikeGroup, state_of, was_told_to_stop
 from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.scheduling.messages import ON_STOP_S
-from swarmproof.records.tracking.user_life import life_of
+from swarmproof.load.tracking.user_life import life_of
 
 #: Each needs memory and usually a connection. Further ones count as not delivered.
 MAX_ADDED_USERS: Final = 10_000

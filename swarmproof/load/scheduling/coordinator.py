@@ -17,7 +17,7 @@ from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
 from swarmproof.load.scheduling.messages import Status
-from swarmproof.load.timing.open_load import schedule_for
+from swarmproof.load.scheduling.timing.open_load import schedule_for
 from swarmproof.records.breakdown.steps import has_one_level
 from swarmproof.records.clock import clock_name, read_clock
 from swarmproof.records.loads.outcome import Ending, GroupOutcome

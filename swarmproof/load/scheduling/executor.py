@@ -16,12 +16,12 @@ from swarmproof.load.locust_adapter.runtime.internal_errors import guarded
 from swarmproof.load.locust_adapter.users import wait_interruptibly
 from swarmproof.load.scheduling.gate import ClassTally, Gate, RateGate
 from swarmproof.load.scheduling.messages import Order, Status
+from swarmproof.load.scheduling.timing.pace import Pace
 from swarmproof.load.scheduling.user_pool import UserPool
-from swarmproof.load.timing.pace import Pace
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.loads.load import DEFAULT_STOP_TIMEOUT_S
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.measurements.evidence import TASK_US, TASKS_ENDED, TASKS_STARTED, TASKS_WITH_REQUEST
-from swarmproof.records.recorder import recorder
 
 if TYPE_CHECKING:
     from locust import User

@@ -14,7 +14,7 @@ from typing import Final
 from swarmproof.core.units import NS_PER_S
 from swarmproof.load.scheduling.division import Iterations, Seats, deal_positions
 from swarmproof.load.scheduling.messages import LAST_ARRIVALS_S, SHARED, Order, Status
-from swarmproof.load.timing.arrivals import Schedule
+from swarmproof.load.scheduling.timing.arrivals import Schedule
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import REQUESTS, LoadGroup
 

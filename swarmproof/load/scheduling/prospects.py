@@ -8,7 +8,7 @@ from swarmproof.load.scheduling.coordinator import Coordinator
 from swarmproof.load.scheduling.executor import NEVER, Executor
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.participant import Participant
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 
 @dataclass(frozen=True, slots=True)

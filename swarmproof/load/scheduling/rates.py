@@ -17,22 +17,22 @@ from swarmproof.core.units import NS_PER_S
 from swarmproof.load import options
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.run_settings import RunSettings
-from swarmproof.load.scheduling.arrival_queue import MAX_PER_TURN, ArrivalQueue
 from swarmproof.load.scheduling.executor import NEVER, Executor, wait_until
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import HANDOVER_S, LAST_ARRIVALS_S, Order, Status
-from swarmproof.load.timing.arrivals import Arrivals, Share
-from swarmproof.load.timing.due_timer import DueTimer
-from swarmproof.load.timing.open_load import OpenPace, TaskPace, schedule_for
-from swarmproof.load.timing.pace import Pace
+from swarmproof.load.scheduling.timing.arrival_queue import MAX_PER_TURN, ArrivalQueue
+from swarmproof.load.scheduling.timing.arrivals import Arrivals, Share
+from swarmproof.load.scheduling.timing.due_timer import DueTimer
+from swarmproof.load.scheduling.timing.open_load import OpenPace, TaskPace, schedule_for
+from swarmproof.load.scheduling.timing.pace import Pace
+from swarmproof.load.tracking.own_lateness import own_lateness
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.loads.profile import LoadGroup
 from swarmproof.records.measurements.evidence import (
     DROPPED_ARRIVALS,
     LATE_UNMEASURED,
 )
 from swarmproof.records.measurements.evidence.activity import REQUESTS_ISSUED
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.own_lateness import own_lateness
 
 if TYPE_CHECKING:
     from locust import User

@@ -26,7 +26,6 @@ from swarmproof.load.locust_adapter.users import STOPPING, set_state
 from swarmproof.load.options import OptionMistake
 from swarmproof.load.own_options import is_planned
 from swarmproof.load.run_settings import RunSettings
-from swarmproof.load.scheduling.arrival_queue import ARRIVAL_QUEUE
 from swarmproof.load.scheduling.coordinator import Coordinator
 from swarmproof.load.scheduling.executor import Executor
 from swarmproof.load.scheduling.gate import Gate
@@ -34,16 +33,17 @@ from swarmproof.load.scheduling.participant import Participant, Statuses
 from swarmproof.load.scheduling.prospects import Prospects
 from swarmproof.load.scheduling.rates import RequestRate
 from swarmproof.load.scheduling.spikes import Spikes
+from swarmproof.load.scheduling.timing.arrival_queue import ARRIVAL_QUEUE
+from swarmproof.load.scheduling.timing.open_load import check_options
 from swarmproof.load.startup.profiles import checked_profile, profile_of, rate_warnings
 from swarmproof.load.startup.script_output import warn_on_console
-from swarmproof.load.timing.open_load import check_options
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.loads.load import LoadError
 from swarmproof.records.loads.outcome import Ending, GroupOutcome
 from swarmproof.records.loads.profile import COMMON, REQUESTS, LoadProfile
 from swarmproof.records.loads.resolution import declared_class
 from swarmproof.records.loads.wording import awaited_names
 from swarmproof.records.measurements.offered import Offered
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run.spike_protocol import SpikeFiles
 from swarmproof.records.run_directory import RunDirectory

@@ -19,8 +19,8 @@ from swarmproof.load.locust_adapter.users import WAITING, state_of
 from swarmproof.load.locust_adapter.visits.slots import new_user
 from swarmproof.load.scheduling.gate import Gate
 from swarmproof.load.scheduling.messages import ON_STOP_S
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.records.loads.profile import LoadGroup
-from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 
 @dataclass(slots=True)

@@ -1,4 +1,4 @@
-"""The jobs that the supervisor can give to `swarmproof.load.extension.locust_with_records`.
+"""The jobs that the supervisor can give to `swarmproof.load.process.locust_with_records`.
 
 A job travels as JSON in an environment variable, since options may hold secrets: other users can read a command
 line, and a file could be left behind. This module must not import Locust.
@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Final, NamedTuple
 
 from swarmproof.load.startup.arguments import Question
 
-LOCUST_PROGRAM: Final = "swarmproof.load.extension.locust_with_records"
+LOCUST_PROGRAM: Final = "swarmproof.load.process.locust_with_records"
 JOB_VARIABLE: Final = "SWARMPROOF_LOCUST_JOB"
 #: Set for a worker that has a pod to itself.
 POD_VARIABLE: Final = "SWARMPROOF_WORKER_POD"

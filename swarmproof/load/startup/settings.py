@@ -1,7 +1,7 @@
 """Filters the settings that a Locust process of a run reads from configuration files and variables.
 
 A user's locustfile keeps them, as Locust promises, and a built-in scenario has none. The exception is what the
-supervisor acts on: it takes those settings before the run (`running.api.locust_settings`), and passes them as options.
+supervisor acts on: it takes those settings before the run (`supervisor.api.locust_settings`), and passes them as options.
 """
 
 import contextlib

@@ -12,8 +12,8 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.message import Message
 from swarmproof.protocols.grpc_codes import Code
+from swarmproof.records.histories.call_outcomes import READING, Answer, Delivery
 from swarmproof.records.storage.streams import HistoryError
-from swarmproof.records.tracking.call_outcomes import READING, Answer, Delivery
 
 #: The status of a gRPC call if the server sent OK. Other codes follow that, clear of HTTP's statuses.
 GRPC_OK: Final = 1000

@@ -5,7 +5,7 @@ from typing import Final
 
 from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.histories.block_traces import GRPC_OK, BlockTrace, Ending, StoredAttempt
-from swarmproof.records.tracking.call_outcomes import Answer, Delivery
+from swarmproof.records.histories.call_outcomes import Answer, Delivery
 
 _EARLIER: Final = re.compile(r"(\d{1,9}) earlier")
 _STATUS: Final = re.compile(r"(\d{3})(?:( \(failed\))| to (.*))?")

@@ -8,13 +8,13 @@ from unicodedata import east_asian_width
 
 from swarmproof.core.exit_codes import EXIT_VALID
 from swarmproof.core.units import NS_PER_S
-from swarmproof.hops.figures import Period
-from swarmproof.hops.placing import Point, Size, place
-from swarmproof.hops.record import read_hops
+from swarmproof.records.hops import read_hops
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.run.faults import read_faults_and_spikes
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import Contents
+from swarmproof.report.hops.figures import Period
+from swarmproof.report.hops.placing import Point, Size, place
 from swarmproof.report.pages.page import render
 from swarmproof.report.pages.series import zero_of
 from swarmproof.report.summary import Summary

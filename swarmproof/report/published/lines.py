@@ -7,7 +7,6 @@ from typing import Final
 from swarmproof.core.listing import and_more
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.urls import without_path_tokens
-from swarmproof.hops.advice import advice_for
 from swarmproof.judge.answers import Value
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds import FAILURE_LIMIT, RECOVERY_LIMIT, THRESHOLDS
@@ -15,6 +14,7 @@ from swarmproof.judge.questions import DATA, FAILING, MISSED, NOTED, RECOVERY, R
 from swarmproof.judge.verdict import NOTHING_CLAIMED
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.report.contents import Contents
+from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.numbers import count, some
 from swarmproof.report.published.error_kinds import OTHER_ERROR, error_kind, status_kind
 from swarmproof.report.published.problems import Problem, limit_text, unmet_limits

@@ -8,12 +8,12 @@ from typing import Any, Final, NamedTuple
 from swarmproof.core.listing import name_some
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
-from swarmproof.hops.figures import Comparison, Means, Period, is_large_change
-from swarmproof.hops.instances import divisions, split
-from swarmproof.hops.record import HOPS_JSONL, Hop, HopFigures, HopRecord, joined
+from swarmproof.records.hops import HOPS_JSONL, Hop, HopFigures, HopRecord, joined
 from swarmproof.records.run.run_info import Machine
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
 from swarmproof.report.contents import Contents
+from swarmproof.report.hops.figures import Comparison, Means, Period, is_large_change
+from swarmproof.report.hops.instances import divisions, split
 from swarmproof.report.numbers import count, in_words, rate, some
 from swarmproof.report.topics.waiting import caller_name
 

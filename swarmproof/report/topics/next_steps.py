@@ -8,7 +8,6 @@ from typing import Final
 from swarmproof.core.listing import name_some
 from swarmproof.core.message import GENERATOR_LOG, RUN_LOGS, SEE_EXAMPLES, SEE_REQUESTS, SERVER_LOG, WORKER_LOG
 from swarmproof.core.portable.text import shell_command
-from swarmproof.hops.advice import advice_for
 from swarmproof.judge.answers import Decision
 from swarmproof.judge.finding import Finding
 from swarmproof.judge.kinds.spelling import spell_options
@@ -18,6 +17,7 @@ from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.reach import Server
 from swarmproof.report.causes.slowest import with_slowest
 from swarmproof.report.contents import Contents
+from swarmproof.report.hops.advice import advice_for
 from swarmproof.report.topics.commands import plan_source, try_arguments
 from swarmproof.report.topics.servers import servers_of_findings
 from swarmproof.report.topics.waiting import waiting_of

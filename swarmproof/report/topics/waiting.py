@@ -8,11 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from swarmproof.core.listing import name_some
 from swarmproof.core.units import NS_PER_S, US_PER_S
-from swarmproof.hops.figures import Period, confirmed, is_one_or_more
-from swarmproof.hops.instances import Uneven
-from swarmproof.hops.record import Hop, HopFigures, HopRecord, Row
-from swarmproof.hops.state import CpuLimit, CpuUse, cpu_near_limit
-from swarmproof.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
 from swarmproof.judge.answers import Decision
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.finding import Finding
@@ -30,6 +25,7 @@ from swarmproof.judge.limit_language.phases import stretches_for
 from swarmproof.judge.limit_language.stages import in_stage
 from swarmproof.judge.questions import FAILING, LIMITS
 from swarmproof.judge.questions import RECOVERY as RECOVERY_QUESTION
+from swarmproof.records.hops import Hop, HopFigures, HopRecord, Row
 from swarmproof.records.internal_errors import line_of
 from swarmproof.records.measurements.during import periods_of
 from swarmproof.records.measurements.evidence import BLOCKED_AFTER_S
@@ -39,6 +35,10 @@ from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.reach import Server
 from swarmproof.records.run.resources import ResourceReader
 from swarmproof.records.run.traffic import LOAD, UNIDENTIFIED
+from swarmproof.report.hops.figures import Period, confirmed, is_one_or_more
+from swarmproof.report.hops.instances import Uneven
+from swarmproof.report.hops.state import CpuLimit, CpuUse, cpu_near_limit
+from swarmproof.report.hops.waiting import Obstacle, Onward, Question, Waiting, find_waiting
 from swarmproof.report.numbers import count, in_words, some
 from swarmproof.report.topics.servers import servers_of_findings, servers_of_limit
 from swarmproof.targets.stores.activity import DISK, LOCK, RUNNING, WAL, StoreActivity

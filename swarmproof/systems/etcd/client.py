@@ -9,10 +9,10 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.load.connections.connection import Connection
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import ConnectFailed, ReplyTimeout
+from swarmproof.client.connections.connection import Connection
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import ConnectFailed, ReplyTimeout
 from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.host import Host, format_address
 from swarmproof.protocols.kv import APPEND, ERROR, NOT_LEADER, WRITES, KvReply, KvRequest

@@ -6,8 +6,8 @@ from typing import Any, Final
 import gevent
 from gevent.lock import RLock
 
-from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.load.recording.servers_words import servers_words
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.systems.etcd.store import DEFAULT_QUOTA_BYTES, EtcdError, Gateway
 from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.store import Node

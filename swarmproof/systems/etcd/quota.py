@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import gevent
 
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.client.recording.failures import ConnectFailed
 from swarmproof.systems.etcd.member import Member
 from swarmproof.systems.etcd.store import STOP_AT, EtcdError
 

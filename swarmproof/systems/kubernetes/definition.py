@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from swarmproof.core.listing import name_some
-from swarmproof.running.plan.literal_braces import choices
+from swarmproof.supervisor.plan.literal_braces import choices
 from swarmproof.systems.kubernetes.copying.manifests import tables_in, title
 from swarmproof.systems.kubernetes.copying.metadata import Choices
 from swarmproof.systems.kubernetes.copying.pull_secrets import PullSecret

@@ -7,7 +7,7 @@ from typing import Final
 
 from swarmproof.core.redaction import redact
 from swarmproof.records.run.traffic import address_of
-from swarmproof.running.plan.outside import addresses_in
+from swarmproof.supervisor.plan.outside import addresses_in
 from swarmproof.systems.kubernetes.addresses import Answer, Balancers, Way, balancer_hosts, resolved, try_all, ways_to
 from swarmproof.systems.kubernetes.copying import exposure
 from swarmproof.systems.kubernetes.copying.isolation import host_in

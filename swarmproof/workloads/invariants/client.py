@@ -22,8 +22,8 @@ from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
-from swarmproof.load.observing.script_source import is_within
-from swarmproof.records.tracking.call_outcomes import READING, http_writes
+from swarmproof.load.script.script_source import is_within
+from swarmproof.records.histories.call_outcomes import READING, http_writes
 from swarmproof.workloads.ledger.readers.read_client import CONNECT_S, STALL_S, ReadClient, Response, login_advice
 
 if TYPE_CHECKING:

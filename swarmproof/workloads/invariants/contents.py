@@ -19,7 +19,7 @@ from weakref import ReferenceType
 
 from gevent.event import Event
 
-from swarmproof.load.observing.script_source import entries, is_script_file, is_script_function
+from swarmproof.load.script.script_source import entries, is_script_file, is_script_function
 
 #: A fingerprint covers so many objects of the script, and as many inside those of libraries.
 _MAX_OBJECTS: Final = 100_000

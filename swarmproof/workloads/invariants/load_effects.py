@@ -24,11 +24,11 @@ from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.frames import is_starting_or_stopping_user
 from swarmproof.load.locust_adapter.http_clients.diversions import diversion
 from swarmproof.load.locust_adapter.listeners import prepend_listener
-from swarmproof.load.observing.observers import is_observing, observing
+from swarmproof.load.script.observers import is_observing, observing
+from swarmproof.load.tracking.call_log import unobserved
+from swarmproof.load.tracking.graphql import is_graphql
+from swarmproof.records.histories.call_outcomes import Answer, CallOutcome
 from swarmproof.records.run.run_info import LoadEffects
-from swarmproof.records.tracking.call_log import unobserved
-from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome
-from swarmproof.records.tracking.graphql import is_graphql
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError
 
 _MESSAGE: Final = "swarmproof_load_effects"

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MethodType
 from typing import Any, Final
 
-from swarmproof.load.observing.script_source import UNRESOLVED, body_of, is_script_function, names_of, resolve
+from swarmproof.load.script.script_source import UNRESOLVED, body_of, is_script_function, names_of, resolve
 from swarmproof.workloads.invariants.contents import fingerprint, is_of_script, module_of, package_of
 
 _MAX_FUNCTIONS: Final = 500

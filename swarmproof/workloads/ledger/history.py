@@ -15,6 +15,7 @@ from swarmproof.core.features import FEATURES
 from swarmproof.core.message import Message
 from swarmproof.judge.foreign.events import LARGEST, Event
 from swarmproof.judge.run_events import EventStream, Ints
+from swarmproof.load.tracking.call_log import request_key
 from swarmproof.records.histories.block_traces import BlockTrace
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import (
@@ -39,7 +40,6 @@ from swarmproof.records.histories.ledgers import (
 )
 from swarmproof.records.histories.operations import FAIL, INFO, OK, HistoryError
 from swarmproof.records.storage.formats import LEDGER_FORMAT
-from swarmproof.records.tracking.call_log import request_key
 
 ACKNOWLEDGED: Final = 0
 INDETERMINATE: Final = 1

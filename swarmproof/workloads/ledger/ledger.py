@@ -8,13 +8,13 @@ from datetime import timedelta
 from typing import Any, Final
 
 from swarmproof.core.redaction import redact
-from swarmproof.load.extension import always_record  # noqa: F401  (attaches itself, so plain `locust` records and judges)
 from swarmproof.load.locust_adapter.frames import is_rerun
+from swarmproof.load.process import always_record  # noqa: F401  (attaches itself, so plain `locust` records and judges)
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.durations import parse_duration_s
 from swarmproof.records.histories.block_traces import GRPC_OK, status_name
 from swarmproof.records.histories.entry_values import Values, values_of
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.read_client import PROTOCOL_SCHEMES, check_user_class
 from swarmproof.workloads.ledger.readers.read_times import follow_requests, read_began
 from swarmproof.workloads.ledger.readers.reading import LedgerFinalReader, register

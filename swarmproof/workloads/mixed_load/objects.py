@@ -12,9 +12,9 @@ from locust.clients import HttpSession
 from locust.exception import RescheduleTask
 
 from swarmproof.core.redaction import redact
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.plain_text import printable
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.mixed_load.dependencies import Holdings
 from swarmproof.workloads.resources.api import ABSENT, Exchange
 from swarmproof.workloads.resources.declaration import RESOURCES

@@ -14,10 +14,10 @@ from locust import events
 from locust.env import Environment
 from locust.runners import MasterRunner, Runner, WorkerRunner
 
+from swarmproof.client.connections.trust import Trust
 from swarmproof.core.redaction.known import remember_secret
 from swarmproof.core.redaction.names import may_be_secret
-from swarmproof.load.connections.trust import Trust
-from swarmproof.records.tracking.call_log import unobserved
+from swarmproof.load.tracking.call_log import unobserved
 from swarmproof.workloads.ledger.readers.read_client import use_prior_knowledge
 from swarmproof.workloads.ledger.readers.trusting import TrustingSession, trust_of
 from swarmproof.workloads.resources.api import Api, Exchange

@@ -9,14 +9,14 @@ from gevent import GreenletExit
 
 from swarmproof.core.message import ProblemError
 from swarmproof.load.feeds.errors import FeedUsedUp
-from swarmproof.load.observing.exchanges import RawExchange
-from swarmproof.load.observing.observers import observing
 from swarmproof.load.rehearsal.hooks import Rehearsal
 from swarmproof.load.rehearsal.journal import script_lines
 from swarmproof.load.rehearsal.variables import script_frames
+from swarmproof.load.script.exchanges import RawExchange
+from swarmproof.load.script.observers import observing
 from swarmproof.load.setups.registry import SETUPS, SetupError
+from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.examples.exchange import safe_line
-from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.setups.client import SetupClient
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
-from swarmproof.load.observing.exchanges import RawExchange
+from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.workloads.ledger.readers.read_client import STALL_S, ReadClient, ReadError, Response
 
 if TYPE_CHECKING:

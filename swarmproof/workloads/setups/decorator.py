@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final, overload
 
-from swarmproof.load.extension import attachment  # noqa: F401  (attaches itself, so that plain `locust` runs setups)
 from swarmproof.load.locust_adapter.frames import is_rerun
+from swarmproof.load.process import attachment  # noqa: F401  (attaches itself, so that plain `locust` runs setups)
 from swarmproof.load.setups.registry import SETUPS, Setup
 from swarmproof.workloads.ledger.readers.read_client import check_user_class
 from swarmproof.workloads.setups.call import Declaration, FunctionCall

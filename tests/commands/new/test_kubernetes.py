@@ -9,8 +9,8 @@ import pytest
 
 from swarmproof.commands.new import commands
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import load_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import load_plan
 from tests.systems.kubernetes.target_manifests import listed, named, service, workload, write_kubeconfig
 
 

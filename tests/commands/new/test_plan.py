@@ -9,7 +9,7 @@ import pytest
 
 from swarmproof.commands.new.plan import plan_text, write_plan
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.running.plan.schema import load_plan
+from swarmproof.supervisor.plan.schema import load_plan
 from tests.support.console import assert_exit
 from tests.support.leftovers import swarmproof
 from tests.support.real_runs import real_run

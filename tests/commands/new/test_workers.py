@@ -10,12 +10,14 @@ import pytest
 
 from swarmproof.commands.new import commands
 from swarmproof.commands.new.protocol import NewFilesError
-from swarmproof.running.launcher.pods.agent import installation
+from swarmproof.supervisor.launcher.pods.agent import installation
 from tests.support.processes import ROOT
 
 pytestmark = pytest.mark.extended
 
-DESCRIBE = "import json, swarmproof.running.launcher.pods.agent as a; print(json.dumps([a.__file__, a.installation()]))"
+DESCRIBE = (
+    "import json, swarmproof.supervisor.launcher.pods.agent as a; print(json.dumps([a.__file__, a.installation()]))"
+)
 
 
 @pytest.fixture(autouse=True)

@@ -4,7 +4,7 @@ import pytest
 
 from swarmproof.commands.zoo.catalogue import CATALOGUE, HEALTHY, Exhibit
 from swarmproof.commands.zoo.run import NoSuchExhibit, chosen
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.schema import parse_plan
 
 LONGEST_RUN_S = 10
 # A write that lands half a minute late takes that long.

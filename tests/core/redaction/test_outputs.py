@@ -7,11 +7,11 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
 from swarmproof.core.redaction import remember_secret
-from swarmproof.load.measuring.generator_health import Health
-from swarmproof.load.monitoring.metrics import RunCollector
+from swarmproof.load.process.measuring.generator_health import Health
 from swarmproof.protocols.websocket import WebSocketClient
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.offered import Offered
+from swarmproof.web.monitoring.metrics import RunCollector
 
 
 def test_metrics_hide_secrets_and_merge_the_series_that_differ_only_in_them():

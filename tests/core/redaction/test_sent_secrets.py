@@ -19,7 +19,7 @@ from swarmproof.core.redaction.sent import collector, digests, folder
 from swarmproof.core.redaction.sent.digests import DigestTable, digests_of
 from swarmproof.core.redaction.sent.folder import SENT_SECRETS, DigestFile
 from swarmproof.core.redaction.sent.scanner import Scanner
-from swarmproof.running.watch.log_index import LogIndex
+from swarmproof.supervisor.watch.log_index import LogIndex
 
 KEY, PHRASE = "zk9f41c07be2a65d38e90b1c7a4", """it's "grün" & 5%+ <safe>"""
 PHOTO = random.Random(1).randbytes(100_000).decode("latin-1")

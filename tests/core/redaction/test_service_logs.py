@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof import run_plan
 from swarmproof.core.redaction.logs import redact_lines
-from swarmproof.running.api.errors import RunError
+from swarmproof.supervisor.api.errors import RunError
 from tests.core.redaction.test_canaries import files_in, output_of
 from tests.support.leftovers import swarmproof
 

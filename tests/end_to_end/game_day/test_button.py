@@ -5,8 +5,8 @@ from playwright.sync_api import expect
 
 from swarmproof.records.run.faults import read_faults
 from tests.end_to_end.game_day.test_marks import game_day
-from tests.load.web.test_page import act
 from tests.support.browser import WITHIN_MS, chromium, keep
+from tests.web.test_page import act
 
 NAME = "<i>failover</i>"
 

@@ -15,7 +15,7 @@ OPERATIONS = ("echo", "add", "stream", "slow", "fail", "list_tools", "ping")
 
 RECONNECTING = """
 from locust import constant, task
-from swarmproof.load.extension import always_record
+from swarmproof.load.process import always_record
 from swarmproof.users.websocket.tools import WebSocketToolsUser
 
 class Reconnecting(WebSocketToolsUser):

@@ -13,7 +13,7 @@ import pytest
 from swarmproof.faults.kinds.clock import read_drift, read_jump_s
 from swarmproof.faults.scheduling.schedule import FaultMistake, FaultSpec
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.building import build_targets
+from swarmproof.supervisor.building import build_targets
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.etcd.config import EtcdTable
 from swarmproof.systems.redis.target import RedisTarget

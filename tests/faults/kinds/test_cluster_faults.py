@@ -20,7 +20,7 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, 
 from swarmproof.protocols.kv import PUT, KvRequest
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.systems.etcd.target import EtcdTarget
 from swarmproof.systems.nats.target import NatsTarget
 from swarmproof.systems.pysyncobj.target import PySyncObjTarget

@@ -16,8 +16,8 @@ from swarmproof.faults.scheduling.engine import FaultEngine
 from swarmproof.faults.scheduling.schedule import FaultMistake, build_schedule, parse_fault
 from swarmproof.records.run.faults import FaultRecord, read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.references import Fields
 from swarmproof.targets.runtime.guard import Guard
 from swarmproof.targets.shell import expand_for_shell

@@ -13,10 +13,10 @@ from swarmproof.records.run.deploys import MIGRATION, ROLLBACK, ROLLOUT, Deploy,
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run.service_kinds import BROKEN_VERSION
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.search.variants import BasePlan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.overrides import Overrides
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.search.variants import BasePlan
 from tests.faults.kinds.deploy_runs import Run, assert_versions_match
 from tests.support.real_runs import real_run
 

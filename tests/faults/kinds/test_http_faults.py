@@ -18,13 +18,13 @@ import requests
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.load_hosts import hosts_for_own
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.networks import choose_network
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import Plan, parse_plan
-from swarmproof.running.search.explore.candidates import candidates_of
-from swarmproof.running.supervisor import Supervisor
+from swarmproof.supervisor.load_hosts import hosts_for_own
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.networks import choose_network
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import Plan, parse_plan
+from swarmproof.supervisor.search.explore.candidates import candidates_of
+from swarmproof.supervisor.supervisor import Supervisor
 from tests.faults.sandbox import PROGRAM, Sandbox, sandbox
 from tests.support.processes import Process, wait_until
 

@@ -12,7 +12,7 @@ import pytest
 
 from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.records.run.faults import read_faults
-from swarmproof.running.search.disk_limit import DiskLimit
+from swarmproof.supervisor.search.disk_limit import DiskLimit
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.targets.base import Context
 from swarmproof.targets.originals import NotKept, Originals
@@ -159,7 +159,7 @@ def test_the_runs_own_folder_is_not_copied_and_no_link_is_followed_out_of_it(db,
 
 def test_a_search_that_is_short_of_space_keeps_the_copy(db, run, strike, monkeypatch) -> None:
     record, _ = strike("bit-flip")
-    monkeypatch.setattr("swarmproof.running.search.disk_limit.worst_of", lambda _: SimpleNamespace(directory=None))
+    monkeypatch.setattr("swarmproof.supervisor.search.disk_limit.worst_of", lambda _: SimpleNamespace(directory=None))
     DiskLimit(0).apply([SimpleNamespace(directory=run.path, severity=0)])
     assert contents(record.originals[str(db)]) == FILES
 

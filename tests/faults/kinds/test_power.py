@@ -21,9 +21,9 @@ from swarmproof.judge import UNKNOWN, VALID
 from swarmproof.judge.checks.availability import faults
 from swarmproof.protocols.kv import GET, OK, PUT, KvRequest
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.run_facts import facts_at_start
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.run_facts import facts_at_start
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.systems.command.target import CommandTarget
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Context, Target

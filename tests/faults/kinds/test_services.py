@@ -15,10 +15,10 @@ from swarmproof.faults.scheduling.schedule import FaultMistake, ScheduledFault, 
 from swarmproof.faults.selection import candidates
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import Plan, parse_plan
-from swarmproof.running.supervisor import Supervisor
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import Plan, parse_plan
+from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.targets.runtime.node import Child
 from tests.support.components import require
 

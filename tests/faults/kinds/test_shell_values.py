@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.targets.references import Fields
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.shell import expand_for_shell

@@ -14,8 +14,8 @@ from swarmproof.faults.kinds.processes import Kill, Pause
 from swarmproof.faults.scheduling.schedule import build_schedule
 from swarmproof.records.run.faults import read_faults
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.supervisor import Supervisor
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.supervisor import Supervisor
 from swarmproof.systems.command.config import CommandTable
 from swarmproof.targets.network.linked_hosts import through_links
 from swarmproof.targets.runtime.sockets.ports import free_ports

@@ -144,8 +144,8 @@ def test_a_generator_without_descriptors_or_whose_users_never_ran_is_no_evidence
 
 
 def test_one_limit_decides_whether_the_event_loop_was_the_bottleneck(tmp_path: Path) -> None:
-    from swarmproof.load.measuring.generator_health import Health
-    from tests.load.measuring.test_generator_health import taken
+    from swarmproof.load.process.measuring.generator_health import Health
+    from tests.load.process.measuring.test_generator_health import taken
 
     for lag_s in (MAX_HUB_LAG_S * 0.9, MAX_HUB_LAG_S * 1.1):
         health = Health()

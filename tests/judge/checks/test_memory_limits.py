@@ -11,9 +11,9 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.history import read_history
 from swarmproof.records.run.resources import Reading, Sample, append_samples
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import parse_plan
 from tests.support.leftovers import swarmproof
 
 S = 10**9

@@ -26,9 +26,9 @@ from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import comparison_markdown
 from swarmproof.report.topics.metrics import metric_lines
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.search.capacity.goal import Goal, combine_limits
-from swarmproof.running.search.capacity.window import Window
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
+from swarmproof.supervisor.search.capacity.window import Window
 
 S = 10**9
 SECONDS = range(1000, 1020)

@@ -18,8 +18,8 @@ from swarmproof.records.run.load_info import LOST_WORKERS_TOLERANCE
 from swarmproof.records.run.observations import Observation, append_observation
 from swarmproof.report.result import result_of
 from swarmproof.report.stored_verdict import StoredVerdict
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import parse_plan
 from tests.judge.checks.test_evidence import NOW, a_run, answered
 from tests.judge.synthetic import S, fault
 

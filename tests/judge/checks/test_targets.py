@@ -1,4 +1,4 @@
-"""The check `targets` on recorded traffic and addresses. tests/running/reach has the same in whole runs."""
+"""The check `targets` on recorded traffic and addresses. tests/supervisor/reach has the same in whole runs."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""How a limit on the classes without faults is written. tests/load/extension/preparation/ has its real runs."""
+"""How a limit on the classes without faults is written. tests/load/process/preparation/ has its real runs."""
 
 import pytest
 

@@ -16,8 +16,8 @@ from swarmproof.judge.kinds.spelling import OPTIONS, spell_options
 from swarmproof.records.run.invocation import Way
 from swarmproof.records.run.observations import tolerate_options
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.running.api.options import check_options
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.api.options import check_options
+from swarmproof.supervisor.plan.schema import parse_plan
 from tests.support.processes import ROOT
 
 VALUES = {

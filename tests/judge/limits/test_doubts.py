@@ -26,7 +26,7 @@ from swarmproof.judge.checks.performance.doubts.row import Doubt
 from swarmproof.judge.checks.performance.measuring import Samples
 from swarmproof.judge.limit_language.limits import parse
 from swarmproof.records.run.run_info import RunInfo
-from swarmproof.running.search.capacity.doubts import FAILING, UNDECIDED
+from swarmproof.supervisor.search.capacity.doubts import FAILING, UNDECIDED
 from tests.judge.limits.load import LENGTH_S, START_S, Load
 
 FINDER = re.compile(r"\bwhy_\w+_(?:may_\w+|matters?)\b")

@@ -6,7 +6,7 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.limit_language.limits import split_limits
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.run.faults import FaultRecord
-from tests.ground_truth.simulator.sketch import Sketch
+from tests.judge.outages.simulator.sketch import Sketch
 
 SEEDS = range(3)
 

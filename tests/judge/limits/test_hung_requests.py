@@ -11,9 +11,9 @@ from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison.change import read_change
 from swarmproof.report.comparison.waiting_runs import open_waits_text
 from swarmproof.report.contents import Contents
-from swarmproof.running.search.capacity.doubts import StepLimits
-from swarmproof.running.search.capacity.goal import Goal
-from swarmproof.running.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.doubts import StepLimits
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.window import Window
 from tests.judge.limits.load import LENGTH_S, START_S, Load, facts_with, judged, ns
 
 

@@ -6,9 +6,9 @@ from swarmproof.judge.limit_language.limits import parse
 from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.clock import read_clock
 from swarmproof.records.measurements.latency import FAILED, OK, UNKNOWN, LatencyStore
-from swarmproof.running.search.capacity.goal import Goal
-from swarmproof.running.search.capacity.sample_size import sample_size
-from swarmproof.running.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.sample_size import sample_size
+from swarmproof.supervisor.search.capacity.window import Window
 from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 

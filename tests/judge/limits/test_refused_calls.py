@@ -11,8 +11,8 @@ from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison import gate
 from swarmproof.report.contents import Contents
-from swarmproof.running.search.capacity.goal import Goal
-from swarmproof.running.search.capacity.window import Window
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.window import Window
 from tests.judge.limits.load import START_S, Load, facts_with, judged, ns
 
 

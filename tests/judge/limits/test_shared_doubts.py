@@ -9,11 +9,11 @@ from swarmproof.records.run.load_info import LoadInfo
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.comparison import gate
 from swarmproof.report.contents import Contents
-from swarmproof.running.search.capacity.doubts import StepLimits
-from swarmproof.running.search.capacity.goal import Goal
-from swarmproof.running.search.capacity.window import Window
-from tests.ground_truth.selectors.test_records import delta_of, steady, task
-from tests.ground_truth.selectors.test_undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
+from swarmproof.supervisor.search.capacity.doubts import StepLimits
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.window import Window
+from tests.judge.limits.selectors.test_records import delta_of, steady, task
+from tests.judge.limits.selectors.test_undelivered import FIRST_S, PERIOD, QUICK, cut, row_of, run_of
 
 PAGES = steady("A", "GET /", per_s=40)
 RATE = PERIOD | LoadInfo(profile=resolve([DeclaredClass(name="A", load={"rate": 40})], LoadOptions()))

@@ -15,14 +15,14 @@ from swarmproof.records.measurements import metrics
 from swarmproof.records.measurements.histogram import highest_equivalent_us
 from swarmproof.records.measurements.latency import OK
 from swarmproof.report.comparison import gate
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.search.capacity.goal import Goal, combine_limits
-from swarmproof.running.search.capacity.sample_size import sample_size
-from swarmproof.running.search.capacity.window import Window
-from tests.ground_truth.selectors.test_records import ZERO, S, case_of, delta_of, result, steady
-from tests.ground_truth.stalls.test_simulated import Stalling, held
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.search.capacity.goal import Goal, combine_limits
+from swarmproof.supervisor.search.capacity.sample_size import sample_size
+from swarmproof.supervisor.search.capacity.window import Window
 from tests.judge.checks.test_metric_limits import add, contents, limit, run
 from tests.judge.limits.load import Load, judged
+from tests.judge.limits.selectors.test_records import ZERO, S, case_of, delta_of, result, steady
+from tests.judge.limits.stalls.test_simulated import Stalling, held
 from tests.judge.limits.test_redirects import Visits
 from tests.judge.outages.slowdowns.test_medians import replies, slowdowns
 

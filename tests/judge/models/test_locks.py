@@ -10,8 +10,8 @@ from swarmproof.judge.checker import Asked, checker_of
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID, Check
 from swarmproof.users.store.further import granted
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import checked
 
 
 def op(client: int, what: str, at_s: float, value: Any = None, status: str = "ok", **more: Any) -> Event:

@@ -8,8 +8,8 @@ from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.sketch import STOP, Sketch
-from tests.ground_truth.simulator.world import CLEAN, checked, result_of
+from tests.judge.outages.simulator.sketch import STOP, Sketch
+from tests.judge.outages.simulator.world import CLEAN, checked, result_of
 from tests.judge.outages.test_impact import Load, between
 
 

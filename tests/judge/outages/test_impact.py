@@ -21,7 +21,7 @@ from swarmproof.records.measurements.latency import FAILED, OK, LatencyLog, Late
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.wording import fault_line
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.world import checked
 
 SEEDS = range(6)
 Curve = Callable[[float], float]

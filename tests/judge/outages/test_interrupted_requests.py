@@ -3,8 +3,8 @@
 import pytest
 
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import CLEAN, NOTED, checked, result_of
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import CLEAN, NOTED, checked, result_of
 
 KILL_S, BACK_S = 10.3, 14
 

@@ -9,10 +9,10 @@ import pytest
 from swarmproof.judge.checks.availability.unproven_requests import unanswered
 from swarmproof.judge.kinds import OPEN_OUTAGE, UNANSWERED_REQUESTS
 from swarmproof.judge.outages.incidents import Incident
-from swarmproof.load.observing.destinations import Destinations
-from swarmproof.load.observing.observers import observing
+from swarmproof.load.script.destinations import Destinations
+from swarmproof.load.script.observers import observing
 from swarmproof.records.measurements.evidence import CONNECTS, Evidence
-from tests.ground_truth.simulator.sketch import STOP, Sketch
+from tests.judge.outages.simulator.sketch import STOP, Sketch
 
 
 def incidents_with_a_pause(world: Sketch) -> list[Incident]:

@@ -12,8 +12,6 @@ from swarmproof.judge.checks.availability import liveness
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.costs import write_outages
 from swarmproof.judge.outages.decision.rule import State
-from swarmproof.load.web.live_run import Live
-from swarmproof.load.web.view import view
 from swarmproof.records.clocks import CLOCKS_JSON
 from swarmproof.records.histories import operations
 from swarmproof.records.measurements import latency
@@ -21,9 +19,11 @@ from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
 from swarmproof.report.pages.html import write_html
+from swarmproof.web.live_run import Live
+from swarmproof.web.view import view
 from tests.judge.outages.test_downtime import analysed, blocked
 from tests.judge.outages.test_impact import NEVER, Load, between
-from tests.load.web.test_view import extension_of
+from tests.web.test_view import extension_of
 
 #: The fault is at 5 s, and the service stays available for another half second.
 DOWN_S, UP_S = 5.5, 9.0

@@ -9,8 +9,8 @@ from swarmproof.judge.outages.ending import awaited
 from swarmproof.load.control.abort_thresholds import Watch
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 from swarmproof.records.measurements.latency import OK
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import CLEAN, NOTED, checked, result_of
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import CLEAN, NOTED, checked, result_of
 
 ADMIN = "GET /admin"
 #: The arguments of a `Load`, and when its class then sends 20 requests a second.

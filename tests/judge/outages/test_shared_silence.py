@@ -4,8 +4,8 @@ from random import Random
 
 import pytest
 
-from tests.ground_truth.simulator.sketch import STOP, Sketch
-from tests.ground_truth.simulator.world import CLEAN, checked, result_of
+from tests.judge.outages.simulator.sketch import STOP, Sketch
+from tests.judge.outages.simulator.world import CLEAN, checked, result_of
 
 
 def result(seed, begin_s, meanwhile):

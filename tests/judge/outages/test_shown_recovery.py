@@ -6,8 +6,8 @@ import pytest
 
 from swarmproof.judge.outages.baseline import Counts, shows_recovery
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.test_bounds import holds
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from swarmproof.judge.outages.periods import IDLE, STALLED
 from swarmproof.judge.outages.stalls import find_stalls
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.stream_life import StreamLife, streams
 from swarmproof.records.measurements.stream_waits import ANSWERED, BROKEN, STOPPED, StreamWaits
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.stream_life import StreamLife, streams
 
 TOKENS = [0.05] * 100
 #: The symptom, and whether it is only a suspicion.

@@ -4,8 +4,8 @@ import pytest
 
 from swarmproof.judge.checks.availability.recovery_time import doubts_of, recovery_of
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import CLEAN, checked, result_of
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import CLEAN, checked, result_of
 
 ENDINGS = {"cancelled": None, "timed out": FAILED, "answered": OK}
 

@@ -7,8 +7,8 @@ import pytest
 from swarmproof.judge.checks import user_code
 from swarmproof.records.measurements.evidence import Place, Raised
 from swarmproof.records.measurements.latency import FAILED
-from tests.ground_truth.simulator.sketch import STOP, Sketch
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.sketch import STOP, Sketch
+from tests.judge.outages.simulator.world import checked
 
 ADDRESS = "127.0.0.1:80"
 

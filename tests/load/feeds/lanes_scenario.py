@@ -7,7 +7,7 @@ import gevent
 from locust import task
 
 from swarmproof import EnvelopeUser, Feed
-from swarmproof.load.extension import always_record  # noqa: F401
+from swarmproof.load.process import always_record  # noqa: F401
 
 
 class Customer(EnvelopeUser):

@@ -6,7 +6,7 @@ import time
 from locust import HttpUser, constant, tag, task
 
 if os.environ.get("EXTENSION"):
-    from swarmproof.load.extension import always_record  # noqa: F401
+    from swarmproof.load.process import always_record  # noqa: F401
 
 
 class Visitor(HttpUser):

@@ -1,6 +1,6 @@
 """What the adapter assumes of the installed Locust, observed through Locust's own behavior.
 
-Also see tests/load/test_tasks.py and tests/running/test_locust_help.py.
+Also see tests/client/test_tasks.py and tests/supervisor/test_locust_help.py.
 """
 
 import csv

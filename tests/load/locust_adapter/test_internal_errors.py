@@ -5,13 +5,13 @@ from locust.env import Environment
 from locust.event import Events
 from locust.exception import StopUser
 
-from swarmproof.load.connections.call import Call
+from swarmproof.client.connections.call import Call
+from swarmproof.client.recording.failures import RequestFailure
+from swarmproof.client.recording.requests import Recording
 from swarmproof.load.locust_adapter.runtime.internal_errors import attempt
-from swarmproof.load.recording.failures import RequestFailure
-from swarmproof.load.recording.requests import Recording
+from swarmproof.load.tracking.call_log import CallLog
+from swarmproof.load.tracking.lineage import note_failure
 from swarmproof.records.internal_errors import bookkeeping, internal_errors, is_internal
-from swarmproof.records.tracking.call_log import CallLog
-from swarmproof.records.tracking.lineage import note_failure
 
 
 @pytest.fixture

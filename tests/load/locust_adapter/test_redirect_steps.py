@@ -6,8 +6,8 @@ import time
 
 import pytest
 
+from swarmproof.load.tracking.redirect_steps import RedirectStep
 from swarmproof.records.service.redirect_counts import BadStep, StepCounts, StepEnd
-from swarmproof.records.tracking.redirect_steps import RedirectStep
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.remarks import bad_redirects
 from tests.support.real_runs import count_in, real_run

@@ -33,7 +33,7 @@ from locust import LoadTestShape, User, constant, events, task
 from locust.runners import MasterRunner
 
 if not os.environ.get("STOCK"):
-    import swarmproof.load.extension.always_record
+    import swarmproof.load.process.always_record
 
 def set_up(environment, **_):
     if not isinstance(environment.runner, MasterRunner):

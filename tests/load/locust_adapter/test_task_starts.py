@@ -14,7 +14,7 @@ from locust.exception import StopUser
 from locust.user.markov_taskset import MarkovTaskSet, transition
 
 from swarmproof.load.locust_adapter.task_starts import schedule_tasks, take_lateness_ns
-from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
+from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
 
 
 @pytest.fixture(autouse=True)

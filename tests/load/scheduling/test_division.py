@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from swarmproof.load.scheduling.group_coordinator import GroupCoordinator
 from swarmproof.load.scheduling.messages import SHARED, Order, Status
-from swarmproof.load.timing.arrivals import KINDS, Arrivals, Schedule, Share
+from swarmproof.load.scheduling.timing.arrivals import KINDS, Arrivals, Schedule, Share
 from swarmproof.records.loads.outcome import Ending
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
 

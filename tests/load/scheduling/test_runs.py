@@ -19,7 +19,7 @@ from swarmproof.records.run.run_info import read_run_info
 from tests.support.processes import wait_until
 from tests.support.real_runs import RealRun
 
-SERVER = Path(__file__).parents[1] / "timing" / "arrival_server.py"
+SERVER = Path(__file__).parent / "timing" / "arrival_server.py"
 SCRIPT = "script.py"
 BASE = """
 import itertools, os, time

@@ -18,7 +18,7 @@ from swarmproof.records.loads.spikes import plans_spike
 from swarmproof.records.loads.succession import in_start_order
 from swarmproof.records.run.faults import read_faults
 from swarmproof.report.contents import read_contents
-from swarmproof.running.api import from_records
+from swarmproof.supervisor.api import from_records
 from tests.load.scheduling.test_runs import SCRIPT, Run
 from tests.workloads.ledger.bookings import logged, plan, script
 

@@ -22,7 +22,7 @@ from swarmproof.records.run_directory import RUN_JSON, RunDirectory
 from swarmproof.report.contents import Contents
 from swarmproof.report.markdown import run_markdown
 from swarmproof.report.topics.breakdown import BRIEF_ROWS, NO_CLASSES, console_tables
-from swarmproof.running.api.from_records import result
+from swarmproof.supervisor.api.from_records import result
 from tests.report.made import render_html
 
 S, MS = 10**9, 10**6

@@ -5,7 +5,7 @@ import os
 import locust
 
 import swarmproof
-from swarmproof.load.extension.processes import worker
+from swarmproof.load.process.processes import worker
 
 if "REMOTE" in os.environ:
     worker.is_same_directory = lambda *_: False

@@ -9,7 +9,7 @@ import pytest
 from requests import Request, Response
 
 from swarmproof.core.redaction.credentials import Credentials
-from swarmproof.load.observing.exchanges import RawExchange
+from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.records.examples.exchange import safe_text
 
 SECRET = "Zq8&vK2/x<Lm9+Tr4w"

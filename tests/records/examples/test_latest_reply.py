@@ -4,7 +4,7 @@ import weakref
 
 from greenlet import greenlet
 
-from swarmproof.records.tracking.latest_reply import LatestReply
+from swarmproof.load.tracking.latest_reply import LatestReply
 
 
 class Body:

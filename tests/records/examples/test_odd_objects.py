@@ -11,13 +11,13 @@ import pytest
 from locust.exception import CatchResponseError
 from requests import Request, Response
 
-from swarmproof.load.observing.exchanges import QuotedCredentials, RawExchange
-from swarmproof.load.observing.failure_examples import FailureExamples
-from swarmproof.load.recording.failures import RequestFailure, ServerError
+from swarmproof.client.recording.failures import RequestFailure, ServerError
+from swarmproof.load.script.exchanges import QuotedCredentials, RawExchange
+from swarmproof.load.script.failure_examples import FailureExamples
+from swarmproof.load.tracking.latest_reply import KeptReply
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.internal_errors import internal_errors
 from swarmproof.records.measurements.evidence import Place
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.latest_reply import KeptReply
 
 
 def refuse(*_):

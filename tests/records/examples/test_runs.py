@@ -14,10 +14,10 @@ from swarmproof.records.examples.stored import read_examples
 from swarmproof.records.run_directory import RunDirectory
 from tests.core.redaction.test_canaries import files_in, output_of
 from tests.core.redaction.test_service_logs import showing
-from tests.load.web.test_page import answers, live
 from tests.support.browser import chromium, keep
 from tests.support.leftovers import Command, swarmproof
 from tests.support.processes import wait_until
+from tests.web.test_page import answers, live
 
 pytestmark = pytest.mark.slow
 

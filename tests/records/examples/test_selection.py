@@ -13,7 +13,7 @@ from swarmproof.records.examples.stored import MAX_EXAMPLES, MAX_LASTING, Exampl
 from swarmproof.records.examples.writer import ExampleWriter
 from swarmproof.records.run.faults import FaultRecord, append_fault
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.watch.log_index import LogIndex
+from swarmproof.supervisor.watch.log_index import LogIndex
 
 
 def name(random):

@@ -4,9 +4,9 @@ from collections import Counter
 
 import pytest
 
+from swarmproof.load.tracking.recorder import Recorder
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.request_names import OTHER_MESSAGES, OTHER_NAMES, RequestNames
-from swarmproof.records.recorder import Recorder
 
 
 def test_names_up_to_the_limit_are_kept_and_a_name_never_changes_its_row() -> None:

@@ -23,7 +23,7 @@ from swarmproof.records.run.traffic import Traffic, read_traffic, write_traffic
 from swarmproof.records.run_directory import RUN_JSON, RunDirectory, RunDirectoryError
 from swarmproof.report.contents import read_contents
 from swarmproof.report.outcome import export
-from swarmproof.running.search.shrink.finding import read_finding
+from swarmproof.supervisor.search.shrink.finding import read_finding
 from tests.judge.synthetic import simulate, write_run
 
 S = 1_000_000_000

@@ -6,7 +6,7 @@ import pytest
 
 from swarmproof.records.examples.stored import Example, Exchange
 from swarmproof.report.causes import slowest
-from tests.hops.test_result_line import NOW, S, contents_of
+from tests.report.hops.test_result_line import NOW, S, contents_of
 
 
 @pytest.mark.parametrize(("login_s", "is_slowest"), [(1, True), (3, False)])

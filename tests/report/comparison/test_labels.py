@@ -15,10 +15,10 @@ from swarmproof.report.comparison.several_text import comparison_lines
 from swarmproof.report.contents import read_contents
 from swarmproof.report.junit import render_junit
 from swarmproof.report.markdown import comparison_markdown, run_markdown
-from swarmproof.running.api.execution import open_plan
-from swarmproof.running.api.options import check_options, command_line
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.overrides import Overrides, override
+from swarmproof.supervisor.api.execution import open_plan
+from swarmproof.supervisor.api.options import check_options, command_line
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.overrides import Overrides, override
 from tests.report.test_comparing import loaded_run
 
 MARKUP = '=1+1 <b>"|`'

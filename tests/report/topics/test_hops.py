@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 from playwright.sync_api import expect
 
-from swarmproof.hops.record import HopFigures, HopLog, HopRecord, Layout, Row
+from swarmproof.records.hops import HopFigures, HopLog, HopRecord, Layout, Row
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.report.contents import read_contents
 from swarmproof.report.pages import html
@@ -17,7 +17,7 @@ from swarmproof.report.topics.hops import MAX_HOPS, MAX_POINTS, hop_map, hop_ser
 from swarmproof.report.topics.remarks import Remark
 from swarmproof.report.topics.waiting import load_period
 from swarmproof.targets.stores.activity import StoreActivity
-from tests.hops.sketches import PERIOD, S, calls, hop, record_of
+from tests.report.hops.sketches import PERIOD, S, calls, hop, record_of
 from tests.report.made import render_html
 from tests.support.browser import chromium, keep
 

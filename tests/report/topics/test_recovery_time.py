@@ -21,8 +21,8 @@ from swarmproof.report.markdown import run_markdown
 from swarmproof.report.summary import summary_of
 from swarmproof.report.text.console import answer_lines
 from swarmproof.report.topics.recovery import recovery_time, slowest_recovery
-from tests.ground_truth.simulator.sketch import Sketch
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.sketch import Sketch
+from tests.judge.outages.simulator.world import checked
 from tests.report.made import render_html
 from tests.report.test_summary import passed
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import parse_plan
 from swarmproof.systems.compose.files.isolation import isolate
 from swarmproof.systems.compose.routing import routes_of
 from tests.systems.compose.engine import docker

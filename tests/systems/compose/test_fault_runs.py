@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import load_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import load_plan
 from tests.support.leftovers import swarmproof
 from tests.support.processes import wait_until
 from tests.systems.compose.engine import SLOWLY, docker, inventory

@@ -6,7 +6,7 @@ import pytest
 
 from tests.end_to_end.shorter import run_unedited
 from tests.examples.shop_plans import COUNTED_IN_CONTAINERS, EXPLORED_IN_CONTAINERS, IN_CONTAINERS, exit_code_of
-from tests.running.search.orders import command
+from tests.supervisor.search.orders import command
 from tests.systems.compose import images, stand_ins
 from tests.systems.compose.engine import docker
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.running.launcher.pods.agent import installation
+from swarmproof.supervisor.launcher.pods.agent import installation
 from tests.commands.new.test_workers import DESCRIBE
 from tests.support.leftovers import swarmproof
 from tests.systems.compose import stand_ins

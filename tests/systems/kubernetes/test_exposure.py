@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
+from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.systems.kubernetes.copying import exposure
 from swarmproof.systems.kubernetes.deploys import migration
 from swarmproof.systems.kubernetes.entrances import Entrances

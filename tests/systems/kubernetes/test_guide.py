@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.documents.commands import files_of
-from tests.ground_truth.outages.restarting import write_plan
+from tests.judge.outages.truth.restarting import write_plan
 from tests.support.console import assert_exit
 from tests.support.real_runs import count_in, real_run
 from tests.systems.kubernetes.cluster import CONTEXT

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.known import forget
 from swarmproof.faults.scheduling.schedule import FaultMistake, parse_fault
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.fault_table import FaultTable
-from swarmproof.running.plan.schema import load_plan
-from swarmproof.running.search.explore.candidates import candidates_of
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.fault_table import FaultTable
+from swarmproof.supervisor.plan.schema import load_plan
+from swarmproof.supervisor.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying import isolation, neighbours
 from swarmproof.systems.kubernetes.copying.manifests import tables_in

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.running.search.orders import command
+from tests.supervisor.search.orders import command
 from tests.systems.kubernetes.cluster import CONTEXT, NODE, apply, kubectl, objects
 from tests.systems.kubernetes.test_fleet import PLAIN, manifests
 

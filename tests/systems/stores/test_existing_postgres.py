@@ -19,7 +19,7 @@ from swarmproof.protocols.host import BadHost
 from swarmproof.records.histories.operations import read_operations
 from swarmproof.records.run.existing_clusters import read_clusters
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.launcher.scenarios import find_scenario
+from swarmproof.supervisor.launcher.scenarios import find_scenario
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.targets.stores.housekeeping import ClusterError, Housekeeper, NoLeader, Unreachable, listens

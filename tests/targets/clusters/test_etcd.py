@@ -12,8 +12,8 @@ from swarmproof.judge import check_history
 from swarmproof.protocols.etcd import EtcdCodec
 from swarmproof.protocols.kv import APPEND, GET, OK, PUT, KvReply, KvRequest
 from swarmproof.records.histories.operations import Operation
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.plan.warnings import warnings
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.plan.warnings import warnings
 from swarmproof.systems.etcd.target import EtcdTarget, fixed_for_pauses, installed, reason_against
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import ClusterMember

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from swarmproof.protocols.kv import APPEND, CAS, GET, NOT_FOUND, OK, PUT, STATUS, KvRequest
-from swarmproof.running.building import build_targets, table_for
+from swarmproof.supervisor.building import build_targets, table_for
 from swarmproof.systems.raft.target import RaftTarget
 from swarmproof.targets.base import Context
 from swarmproof.targets.cluster import node_names

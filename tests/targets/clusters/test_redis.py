@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from swarmproof.protocols.kv import APPEND, GET, NOT_LEADER, OK, PUT, KvRequest
-from swarmproof.running.building import build_targets, table_for
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.building import build_targets, table_for
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.systems.redis.sentinel_target import SentinelTarget
 from swarmproof.systems.redis.store import RedisStore
 from swarmproof.systems.redis.target import RedisTarget, find_redis

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from swarmproof.protocols.kv import GET, NOT_LEADER, OK, PUT, KvRequest
-from swarmproof.running.building import build_targets, table_for
-from swarmproof.running.services import start_all, stop_all
+from swarmproof.supervisor.building import build_targets, table_for
+from swarmproof.supervisor.services import start_all, stop_all
 from swarmproof.systems.redis.cluster_store import SLOT, RedisClusterStore
 from swarmproof.systems.redis.cluster_target import RedisClusterTarget
 from swarmproof.targets.base import Context

@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from swarmproof.faults.scheduling.schedule import parse_fault
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.running.plan.networks import choose_network
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.private_network import enter_if_chosen
-from swarmproof.running.supervisor import Supervisor
+from swarmproof.supervisor.plan.networks import choose_network
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.private_network import enter_if_chosen
+from swarmproof.supervisor.supervisor import Supervisor
 from tests.targets.network.hub_scenarios import Traffic, pending
 
 PLAN = """

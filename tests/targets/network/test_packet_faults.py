@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.networks import choose_network
-from swarmproof.running.plan.overrides import Overrides, override
-from swarmproof.running.plan.schema import parse_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.networks import choose_network
+from swarmproof.supervisor.plan.overrides import Overrides, override
+from swarmproof.supervisor.plan.schema import parse_plan
 from tests.support.components import require_namespaces
 from tests.targets.network import fault_scenarios
 from tests.targets.network.fault_scenarios import IDLE, PLAN

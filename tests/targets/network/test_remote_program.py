@@ -7,7 +7,7 @@ import tomllib
 
 import pytest
 
-from swarmproof.running.launcher.pods import session as pod_session
+from swarmproof.supervisor.launcher.pods import session as pod_session
 from swarmproof.systems.compose.network import image
 from swarmproof.systems.kubernetes.agent import container
 from swarmproof.systems.kubernetes.relay import session as relay_session

@@ -41,7 +41,7 @@ COMMANDS = {
     "threshold": ("-m locust --headless -u 1 -t 1s --threshold 'p50<1ms'", 4),
 }
 LOCUSTFILE = """
-import locust, swarmproof.load.extension.always_record
+import locust, swarmproof.load.process.always_record
 
 class Ticking(locust.User):
     wait_time = locust.constant(0.01)

@@ -14,8 +14,8 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from hpack import Encoder
 
 from swarmproof import GrpcUser, Ledger
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger import ledger as ledgers
 from swarmproof.workloads.ledger.recording.write import Write
 from tests.load.in_process import in_process

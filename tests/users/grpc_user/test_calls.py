@@ -18,11 +18,11 @@ from locust.exception import RescheduleTask
 
 from swarmproof import GrpcUser
 from swarmproof.load.options import OptionMistake
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.stream_life import open_streams
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.metrics import MetricRecorder
 from swarmproof.records.measurements.stream_waits import StreamWaits
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.stream_life import open_streams
 from swarmproof.targets.runtime.sockets.ports import free_ports
 from swarmproof.users.grpc.server import tls_context
 from tests.load.in_process import in_process

@@ -9,8 +9,8 @@ from typing import Any
 import gevent
 import pytest
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements import violations
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.messages.urls import NO_SCHEME
 from tests.load.in_process import in_process

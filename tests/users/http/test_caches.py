@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.http_parsing.heads import head_of
 from swarmproof.records.measurements.violations import ViolationLog
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser, caches
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted, ok

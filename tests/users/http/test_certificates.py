@@ -11,7 +11,7 @@ import pytest
 from geventhttpclient.client import HTTPClientPool
 from locust.env import Environment
 
-from swarmproof.load.connections.trust import Trust
+from swarmproof.client.connections.trust import Trust
 from swarmproof.users.http import FastHttpUser
 from swarmproof.workloads.ledger.readers.read_client import ReadClient, ReadError
 from swarmproof.workloads.resources.logins import Login

@@ -5,7 +5,7 @@ from typing import Any
 import gevent
 import pytest
 
-from swarmproof.load.recording.statistics import statistics_of
+from swarmproof.client.recording.statistics import statistics_of
 from swarmproof.users.http import FastHttpUser
 from swarmproof.users.http.exchange import HttpFastPath
 from tests.load.in_process import in_process

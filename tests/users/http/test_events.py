@@ -34,7 +34,7 @@ SCRIPT = """
 import json, sys
 import locust, swarmproof
 from locust.env import Environment
-from swarmproof.load.observing.other_clients import record_all_requests
+from swarmproof.load.script.other_clients import record_all_requests
 
 found = []
 for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttpUser), sys.argv[2:]):
@@ -54,7 +54,7 @@ for base, host in zip((swarmproof.FastHttpUser, locust.HttpUser, locust.FastHttp
                     data.append(event.data)
         except Exception:
             raised = True
-        swarmproof.records.recorder.recorder.gather()
+        swarmproof.load.tracking.recorder.recorder.gather()
         found.append([data, raised, environment.stats.total.num_requests, environment.stats.total.num_failures])
         environment.stats.reset_all()
 print(json.dumps(found))

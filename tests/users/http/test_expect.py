@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import PAYLOAD, STATUS, ViolationLog
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser, FixedRequest
 from tests.load.in_process import in_process
 from tests.users.http.servers import Scripted

@@ -6,7 +6,7 @@ from operator import xor
 
 import pytest
 
-from swarmproof.load.connections.request_ids import IdSpace
+from swarmproof.client.connections.request_ids import IdSpace
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.ids import Match, owner, url_tag
 from swarmproof.users.http.messages.encoder import Encoder

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from swarmproof.load.connections.call import Call
+from swarmproof.client.connections.call import Call
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 
 MOST = 10_000

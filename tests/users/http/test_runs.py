@@ -36,7 +36,7 @@ def test_tasks_and_engine_send_and_count_the_same(tmp_path: Path, options: tuple
 def test_engine_without_fixed_requests_is_refused_with_the_way_out(tmp_path: Path) -> None:
     scenario = tmp_path / "plain.py"
     scenario.write_text(
-        "from locust import task\nfrom swarmproof.load.extension import always_record\n"
+        "from locust import task\nfrom swarmproof.load.process import always_record\n"
         "from swarmproof.users.http import FastHttpUser\n"
         "class Plain(FastHttpUser):\n    @task\n    def index(self):\n        self.client.get('/')\n"
     )

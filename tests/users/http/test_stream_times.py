@@ -35,9 +35,9 @@ SCRIPT = """
 import contextlib, gc, json, math, sys
 import locust, swarmproof
 from locust.env import Environment
-from swarmproof.load.observing.other_clients import record_all_requests
+from swarmproof.load.script.other_clients import record_all_requests
 from swarmproof.records.measurements.stream_waits import lower_bound_s
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.metrics import TIME
 
 def run(case, client, options):

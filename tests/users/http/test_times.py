@@ -14,10 +14,10 @@ import gevent
 import pytest
 
 from swarmproof import run_plan
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.http2 import frames
 from swarmproof.records.measurements.distribution import Distribution
 from swarmproof.records.measurements.metrics import MetricRecorder
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates

@@ -2,7 +2,7 @@
 
 from locust import task
 
-from swarmproof.load.extension import always_record  # noqa: F401
+from swarmproof.load.process import always_record  # noqa: F401
 from swarmproof.users.http import FastHttpUser, FixedRequest
 
 

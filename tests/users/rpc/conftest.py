@@ -2,9 +2,9 @@ import contextlib
 
 import pytest
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.violations import ViolationLog
-from swarmproof.records.recorder import recorder
 from tests.users.rpc.scripted_server import ScriptedServer
 
 

@@ -9,13 +9,13 @@ from gevent.server import StreamServer
 from websockets.server import ServerProtocol
 
 from swarmproof import Answer, FramedUser, JsonRpcUser, Push, Reply, WebSocketMessagesUser, WebSocketRpcUser
+from swarmproof.client.calls import pushes
+from swarmproof.client.connections import streams
+from swarmproof.client.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, ServerError
 from swarmproof.judge import INVALID, VALID, judge
-from swarmproof.load.calls import pushes
-from swarmproof.load.connections import streams
-from swarmproof.load.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, ServerError
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.attempts import outcome, writing_attempts
 from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.judge.synthetic import write_run

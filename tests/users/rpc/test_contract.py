@@ -6,10 +6,10 @@ import gevent
 import pytest
 
 from swarmproof import JsonRpcUser, NotDone, ServerError
-from swarmproof.load.calls import pushes
-from swarmproof.load.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, SetupFailed, UserCodeRaised
+from swarmproof.client.calls import pushes
+from swarmproof.client.recording.failures import CheckFailed, ConnectionLost, ReplyTimeout, SetupFailed, UserCodeRaised
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, SHAPE
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import SETUP_NOT_REPEATED
 from tests.load.in_process import in_process
 

@@ -7,9 +7,9 @@ import ssl
 import pytest
 
 from swarmproof import ErrorReply, FramedUser, NotDone, Push, Refusal, Reply, WebSocketMessagesUser
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import DUPLICATE, NOTIFICATION
-from swarmproof.records.recorder import recorder
 from tests.load.in_process import in_process
 from tests.support.certificates import make_certificates
 from tests.users.rpc.scripted_server import ScriptedServer

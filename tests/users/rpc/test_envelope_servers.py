@@ -9,11 +9,11 @@ import threading
 import pytest
 
 from swarmproof.commands.acceptance_tests.integration_test import integration_test
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.locustfiles.envelope import Echo
 from swarmproof.protocols.envelope_layout import Layout, parse_field_bytes
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import DUPLICATE, PAYLOAD, TIMESTAMP, VERSION
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import ALTERED_ECHO
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.workloads.ledger.readers.read_client import ReadClient

@@ -8,13 +8,13 @@ from gevent.pywsgi import WSGIServer
 from locust import constant
 
 from swarmproof import JsonRpcUser
-from swarmproof.load.observing.exchanges import QuotedCredentials, RawExchange
-from swarmproof.load.observing.failure_examples import FailureExamples
-from swarmproof.load.recording.failures import ServerError
+from swarmproof.client.recording.failures import ServerError
+from swarmproof.load.script.exchanges import QuotedCredentials, RawExchange
+from swarmproof.load.script.failure_examples import FailureExamples
+from swarmproof.load.tracking.latest_reply import LATEST_REPLY
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.examples.exchange import LINE_CHARS
 from swarmproof.records.measurements.evidence import Place
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.latest_reply import LATEST_REPLY
 from tests.load.in_process import in_process
 
 

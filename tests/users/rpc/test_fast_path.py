@@ -7,10 +7,10 @@ import pytest
 from locust import constant
 
 from swarmproof import JsonRpcUser, WebSocketRpcUser
-from swarmproof.load.recording.expectations import ANY
+from swarmproof.client.recording.expectations import ANY
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
-from swarmproof.records.recorder import recorder
 from tests.load.in_process import in_process
 from tests.users.rpc.test_websocket_calls import answering
 

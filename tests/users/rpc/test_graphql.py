@@ -5,10 +5,10 @@ import contextlib
 import gevent
 import pytest
 
-from swarmproof.load.recording.failures import ConnectionLost, ServerError, SessionRefused
+from swarmproof.client.recording.failures import ConnectionLost, ServerError, SessionRefused
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.graphql_ws import WRONG_SUBPROTOCOL
 from swarmproof.records.measurements.violations import PAYLOAD
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.blocks import Block
 from tests.load.in_process import in_process
 from tests.users.rpc.scripted_server import ScriptedServer

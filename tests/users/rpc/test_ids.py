@@ -4,9 +4,9 @@ import gevent
 import pytest
 
 from swarmproof import JsonRpcUser, Reply, ServerError, WebSocketRpcUser
-from swarmproof.load.connections.request_ids import json_request_ids
+from swarmproof.client.connections.request_ids import json_request_ids
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.violations import UNKNOWN_ID
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import CUT_IDS, UNRETURNED_IDS
 from tests.load.in_process import in_process
 from tests.users.rpc.seats import receive_until, time_out

@@ -7,7 +7,7 @@ import pytest
 from locust import constant
 
 from swarmproof import JsonRpcUser, WebSocketToolsUser
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.client.connections.transport import Endpoint
 from swarmproof.protocols.calls.graphql_ws import GraphQLCodec
 from swarmproof.protocols.calls.json_rpc import JsonRpcCodec
 from swarmproof.protocols.calls.msgpack_rpc import MsgpackRpcCodec

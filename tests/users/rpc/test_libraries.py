@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import gevent.event
 import pytest
 
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.workloads.ledger.readers.listener import Listener
 from tests.load.in_process import in_process
 from tests.users.rpc.seats import GUESTS, TOKEN, GraphQLGuest, JsonGuest, Service, receive_until

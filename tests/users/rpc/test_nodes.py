@@ -8,9 +8,9 @@ import gevent
 import pytest
 
 from swarmproof import JsonRpcUser
-from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, ServerError, SetupFailed
+from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, ServerError, SetupFailed
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.latency import FAILED, OK
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.protocol_client import open_client
 from tests.load.in_process import in_process
 from tests.locustfiles.runs import SHORT_TIMEOUT_S, run_locust
@@ -97,7 +97,7 @@ def test_the_timeout_of_a_script_moves_the_user(nodes):
 
 
 def test_dead_nodes_are_passed_without_a_pause(nodes, monkeypatch):
-    monkeypatch.setattr("swarmproof.load.connections.opening.CONNECT_BACKOFF_S", 60)
+    monkeypatch.setattr("swarmproof.client.connections.opening.CONNECT_BACKOFF_S", 60)
     with socket.socket() as dead:
         dead.bind(("127.0.0.1", 0))
         host = nodes[0].url.replace("://", f"://127.0.0.1:{dead.getsockname()[1]},")

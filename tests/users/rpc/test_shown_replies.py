@@ -18,7 +18,7 @@ from swarmproof import (
     WebSocketRpcUser,
     WebSocketToolsUser,
 )
-from swarmproof.load.observing.exchanges import RawExchange
+from swarmproof.load.script.exchanges import RawExchange
 from swarmproof.records.examples.exchange import Exchange
 from swarmproof.report.topics.failures import with_replies
 from tests.load.in_process import in_process

@@ -3,10 +3,10 @@
 import pytest
 
 from swarmproof import NotDone, SocketIOUser
-from swarmproof.load.connections.connection import PING_TIMEOUT
-from swarmproof.load.recording.failures import ConnectFailed, ConnectionLost, SessionRefused
+from swarmproof.client.connections.connection import PING_TIMEOUT
+from swarmproof.client.recording.failures import ConnectFailed, ConnectionLost, SessionRefused
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process
 from tests.users.rpc.seats import Service, SocketIOGuest, receive_until

@@ -9,11 +9,11 @@ import pytest
 from websockets.sync.server import serve
 
 from swarmproof import JsonRpcUser, WebSocketClientUser, WebSocketEchoUser
+from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
 from swarmproof.core.redaction import redact
-from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.host import BadHost
 from swarmproof.protocols.host_forms import HostForm
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import REFUSED_CERTIFICATE
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process

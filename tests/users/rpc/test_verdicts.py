@@ -11,16 +11,16 @@ from locust.env import Environment
 
 from swarmproof import JsonRpcUser, WebSocketClientUser
 from swarmproof.judge import INVALID, UNKNOWN, VALID, judge
-from swarmproof.load.observing.script_exceptions import on_user_error
+from swarmproof.load.script.script_exceptions import on_user_error
+from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.task_runs import TaskRuns
+from swarmproof.load.tracking.user_life import UserLife
+from swarmproof.load.tracking.user_service import UserService
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.ledgers import Reading
 from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.records.measurements.latency import LatencyStore
-from swarmproof.records.recorder import recorder
-from swarmproof.records.service.task_runs import TaskRuns
-from swarmproof.records.service.user_service import UserService
-from swarmproof.records.tracking.greenlet_state import greenlet_state
-from swarmproof.records.tracking.user_life import UserLife
 from swarmproof.workloads.ledger.recording.attempts import outcome
 from swarmproof.workloads.ledger.recording.blocks import Block
 from swarmproof.workloads.ledger.recording.edits import Edit

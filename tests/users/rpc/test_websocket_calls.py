@@ -9,11 +9,11 @@ import pytest
 from websockets.exceptions import ConnectionClosed
 
 from swarmproof import Answer, F00DUser, WebSocketEchoUser, WebSocketRpcUser, WebSocketToolsUser
-from swarmproof.load.timing.departures import departures_of_this_thread
+from swarmproof.load.scheduling.timing.departures import departures_of_this_thread
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.locustfiles.websocket_rpc import WebSocketRpc
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.measurements.violations import PAYLOAD, SHAPE
-from swarmproof.records.recorder import recorder
 from swarmproof.users.websocket.rpc import WebSocketRpcClient
 from swarmproof.workloads.ledger.readers.read_client import ReadClient
 from tests.load.in_process import in_process

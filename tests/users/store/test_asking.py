@@ -7,9 +7,9 @@ from typing import Any
 import gevent
 import pytest
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.histories.events import RecordedEvent, read_events
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.stores.store import NotDone
 from swarmproof.users.kv import final_reads

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from locust.env import Environment
 
-from swarmproof.load.extension.preparation.locustfile import apply_plan
-from swarmproof.load.final_reading.stores import read_back
+from swarmproof.load.process.final_reading.stores import read_back
+from swarmproof.load.process.preparation.locustfile import apply_plan
 from swarmproof.load.startup.jobs import PlanContext
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.events import read_events
 from swarmproof.records.histories.operations import read_operations
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.targets.stores.store import NotDone, Standing
 from swarmproof.users.kv import final_reads

@@ -8,9 +8,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from swarmproof.client.recording.servers_words import servers_words
 from swarmproof.judge.read_back import REPLICAS_NOT_READ
 from swarmproof.load.options import OPTIONS
-from swarmproof.load.recording.servers_words import servers_words
 from swarmproof.load.run_settings import RunSettings
 from swarmproof.systems.zookeeper import store as zookeeper
 from swarmproof.targets.runtime.sockets.loopback import accepts

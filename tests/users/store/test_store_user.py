@@ -12,10 +12,10 @@ from gevent.event import Event
 from locust import task
 from locust.env import Environment
 
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.protocols.kv import CAS_FAILED
 from swarmproof.records.histories.operations import Operation, OperationLog, read_operations
-from swarmproof.records.recorder import recorder
 from swarmproof.targets.stores.address import Login
 from swarmproof.targets.stores.answering import words_of
 from swarmproof.targets.stores.store import Standing

@@ -11,7 +11,7 @@ import pytest
 from gevent.lock import BoundedSemaphore
 
 from swarmproof.judge import INVALID, VALID, judge
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.users.store.workloads import WORKLOADS
 from tests.load.in_process import in_process

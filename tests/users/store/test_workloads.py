@@ -17,8 +17,8 @@ from swarmproof.judge.assessment import Assessment
 from swarmproof.judge.foreign.events import Event
 from swarmproof.judge.models.answers import assess_each_key
 from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories.events import read_events
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.systems.reference.structures import StructuresStore
 from swarmproof.targets.stores.store import Store

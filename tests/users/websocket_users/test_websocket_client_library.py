@@ -10,10 +10,10 @@ from locust.env import Environment
 from websockets.sync.server import Server
 
 from swarmproof import WebSocketClientUser
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
 from tests.documents import ticker_server
 from tests.load.in_process import Told
-from tests.running.prometheus.servers import Reply, serving
+from tests.supervisor.prometheus.servers import Reply, serving
 
 PRICE = json.dumps({"id": 1, "op": "price"})
 

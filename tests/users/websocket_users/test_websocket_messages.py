@@ -10,12 +10,12 @@ import pytest
 from websockets.sync.server import Server
 
 from swarmproof import WebSocketMessagesUser
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.calls.messages import Push
 from swarmproof.records.measurements.evidence import Evidence
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.measurements.violations import PAYLOAD
-from swarmproof.records.recorder import recorder
 from tests.documents import ticker_server
 from tests.documents.ticker_server import TRADES
 from tests.load.in_process import in_process

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from websockets.sync.server import ServerConnection
 
-from swarmproof.load.engine.stream import FIRST_TRIAL_REPLIES
+from swarmproof.client.engine.stream import FIRST_TRIAL_REPLIES
 from swarmproof.protocols.websocket import WebSocketServer
 from swarmproof.users.websocket.echo import WebSocketEchoUser
 from swarmproof.users.websocket.headers import parse_headers

@@ -2,8 +2,8 @@
 
 import pytest
 
-from swarmproof.load.connections.transport import Endpoint
-from swarmproof.load.recording.failures import ConnectionLost
+from swarmproof.client.connections.transport import Endpoint
+from swarmproof.client.recording.failures import ConnectionLost
 from swarmproof.protocols.websocket import Opened, WebSocketServer
 from swarmproof.users.websocket.echo import EchoSession
 from swarmproof.users.websocket.tools import PING_BYTES, ToolSession

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.records.run_directory import VERDICT_JSON
 from swarmproof.targets.runtime.sockets.ports import free_ports
-from tests.load.observing.pages import pages
+from tests.load.script.pages import pages
 
 SHOP = """
 from swarmproof import Ledger

@@ -13,9 +13,9 @@ from swarmproof.records.loads.fault_delays import latest_first_fault_s
 from swarmproof.records.loads.profile import LoadGroup, LoadProfile
 from swarmproof.records.run.faults import FaultRecord, append_fault, read_faults
 from swarmproof.report.text.printer import Printer
-from swarmproof.running.dry_run import print_plan
-from swarmproof.running.plan.schema import parse_plan
-from swarmproof.running.resolved import ResolvedPlan
+from swarmproof.supervisor.dry_run import print_plan
+from swarmproof.supervisor.plan.schema import parse_plan
+from swarmproof.supervisor.resolved import ResolvedPlan
 from tests.support.real_runs import RealRun
 from tests.workloads.ledger.bookings import GUEST, logged, plan, script
 from tests.workloads.test_ledger_checker import Shop

@@ -4,9 +4,9 @@ import signal
 
 import pytest
 
+from swarmproof.load.tracking.recorder import Recorder
 from swarmproof.records.histories import events
 from swarmproof.records.histories.ledgers import UNCHECKED_BLOCKS, LedgerLog
-from swarmproof.records.recorder import Recorder
 from swarmproof.records.run_directory import RunDirectory
 from swarmproof.records.storage import streams
 from swarmproof.records.storage.appending import stopped_in

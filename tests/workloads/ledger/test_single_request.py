@@ -4,12 +4,12 @@ import contextlib
 import dataclasses
 import random
 
+from swarmproof.load.tracking.call_log import current_log
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.records.histories.call_outcomes import Decision, Delivery, Kind
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.events import read_events
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run_directory import RunDirectory
-from swarmproof.records.tracking.call_log import current_log
-from swarmproof.records.tracking.call_outcomes import Decision, Delivery, Kind
 from swarmproof.workloads.ledger.recording.attempts import Statuses
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import Write, Writer

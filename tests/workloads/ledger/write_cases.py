@@ -348,7 +348,7 @@ def overridden(shop, orders):
 def outside_blocks(shop):
     """Return what a subscriber hears of requests that no block covers."""
     from swarmproof.load.locust_adapter.attempts.subscription import subscribe
-    from swarmproof.records.tracking.call_log import LISTENERS, Moment, unobserved
+    from swarmproof.load.tracking.call_log import LISTENERS, Moment, unobserved
 
     heard = []
     subscribe(heard.append)
@@ -374,7 +374,7 @@ def outside_blocks(shop):
 def frequent_requests(shop):
     """Return how many requests outside blocks were examined, and how many only counted."""
     from swarmproof.load.locust_adapter.attempts.subscription import subscribe, unsubscribe
-    from swarmproof.records.tracking.call_log import WATCHED, Moment
+    from swarmproof.load.tracking.call_log import WATCHED, Moment
     from swarmproof.workloads.ledger.recording import untracked
 
     WATCHED.clear()
@@ -414,9 +414,9 @@ def misuse():
 
 def main(directory):
     from swarmproof import Ledger
+    from swarmproof.load.tracking.recorder import recorder
     from swarmproof.records.histories.events import read_events
     from swarmproof.records.histories.ledgers import trace_of
-    from swarmproof.records.recorder import recorder
     from swarmproof.records.run_directory import RunDirectory
     from swarmproof.workloads.ledger.recording.blocks import SCOPES
 

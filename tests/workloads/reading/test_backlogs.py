@@ -23,7 +23,7 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.report.contents import read_contents
 from swarmproof.report.topics.ledgers import delay_series
-from swarmproof.running.phases.rules import LoadState, decide
+from swarmproof.supervisor.phases.rules import LoadState, decide
 from swarmproof.workloads.ledger.readers import delays, reading
 from swarmproof.workloads.ledger.readers.read_writes import Write
 from tests.workloads.reading.test_reader import reader_with

@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from locust.env import Environment
 
 from swarmproof import Feed, setup
+from swarmproof.client.recording.expectations import is_match, wrong_result
 from swarmproof.core.read_only import ReadOnlyDict
 from swarmproof.core.redaction import known, redact
-from swarmproof.load.extension.processes import setup_phase as phase
 from swarmproof.load.locust_adapter.run_time import RunTimer
-from swarmproof.load.recording.expectations import is_match, wrong_result
+from swarmproof.load.process.processes import setup_phase as phase
 from swarmproof.load.setups.registry import SETUPS, SetupError
 from swarmproof.load.setups.values import MAX_BYTES, decode, encode
 from swarmproof.workloads.setups.client import UnexpectedResponse

@@ -4,8 +4,8 @@ from typing import Any
 
 from gevent import GreenletExit, getcurrent
 
-from swarmproof.load.connections.http2 import Exchange, StreamRefused, StreamReset
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.client.connections.http2 import Exchange, StreamRefused, StreamReset
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http2.compression import Field
 from swarmproof.records.measurements.violations import SHAPE

@@ -11,9 +11,9 @@ from io import SEEK_CUR, BytesIO
 from itertools import islice
 from typing import Any, Final
 
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.session import Session
-from swarmproof.load.recording.failures import RequestFailure
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.session import Session
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.frames import TRUNCATED
 from swarmproof.protocols.http_parsing.chunks import ChunkedBody, Piece, only_chunk

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.http2 import StreamRefused
-from swarmproof.load.recording.failures import ConnectFailed
-from swarmproof.records.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
-from swarmproof.records.tracking.call_outcomes import READING, CallOutcome, Delivery
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.http2 import StreamRefused
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.load.tracking.call_log import SKIPPED, CallLog, log_for, request_key, skips
+from swarmproof.records.histories.call_outcomes import READING, CallOutcome, Delivery
 from swarmproof.users.http.messages.reader import Answer
 from swarmproof.users.http.transport.connection import HttpConnection
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from gevent import GreenletExit
 
-from swarmproof.load.connections.transport import Endpoint, TlsFilter, dial, raw_socket
-from swarmproof.load.connections.trust import Trust
-from swarmproof.load.recording.failures import CertificateRefused, ConnectFailed
+from swarmproof.client.connections.transport import Endpoint, TlsFilter, dial, raw_socket
+from swarmproof.client.connections.trust import Trust
+from swarmproof.client.recording.failures import CertificateRefused, ConnectFailed
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.http_parsing.heads import head_of, refuse_bare_line_feeds
 from swarmproof.records.measurements.metrics import TIME
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http.failures import Refused
 from swarmproof.users.http.messages.reader import MAX_HEAD_BYTES
 from swarmproof.users.http.transport.tls import Contexts
@@ -27,7 +27,7 @@ _END: Final = b"\r\n\r\n"
 
 class Terms(NamedTuple):
     """How to connect and how long to wait. `hurries`: at full throttle requests leave together
-    (`swarmproof.load.timing.departures`)."""
+    (`swarmproof.load.scheduling.timing.departures`)."""
 
     connection_timeout_s: float
     network_timeout_s: float

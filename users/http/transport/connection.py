@@ -9,23 +9,23 @@ from typing import TYPE_CHECKING, Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.client.connections.base import AFTER_MALFORMED
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.connection import RECV_BYTES, Connection
+from swarmproof.client.connections.opening import CLOSED_BY_SERVER, loss, tls_loss
+from swarmproof.client.connections.session import Session
+from swarmproof.client.connections.strays import OnStray
+from swarmproof.client.connections.transport import Endpoint, TlsFilter
+from swarmproof.client.recording.failures import ConnectionLost, RequestFailure
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.connections.base import AFTER_MALFORMED
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.connection import RECV_BYTES, Connection
-from swarmproof.load.connections.opening import CLOSED_BY_SERVER, loss, tls_loss
-from swarmproof.load.connections.session import Session
-from swarmproof.load.connections.strays import OnStray
-from swarmproof.load.connections.transport import Endpoint, TlsFilter
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import (
     IDLE_FROM_NS,
     note_unfinished_body,
     was_closed_while_idle,
 )
-from swarmproof.load.recording.failures import ConnectionLost, RequestFailure
-from swarmproof.load.timing.departures import MOST_TOGETHER, departures_of_this_thread
+from swarmproof.load.scheduling.timing.departures import MOST_TOGETHER, departures_of_this_thread
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.tracking.call_outcomes import peer_of
+from swarmproof.records.histories.call_outcomes import peer_of
 from swarmproof.users.http.failures import Malformed
 from swarmproof.users.http.messages.reader import HttpCall, HttpReader
 from swarmproof.users.http.streams import Stream

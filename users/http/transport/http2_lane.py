@@ -7,16 +7,16 @@ from collections.abc import Callable
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any, cast
 
-from swarmproof.load.connections.call import Call
-from swarmproof.load.connections.http2 import MAX_MOVES, Http2Connection, Unprocessed
-from swarmproof.load.connections.multiplexer import Multiplexer
-from swarmproof.load.connections.strays import OnStray
-from swarmproof.load.connections.transport import Endpoint, TlsFilter
+from swarmproof.client.connections.call import Call
+from swarmproof.client.connections.http2 import MAX_MOVES, Http2Connection, Unprocessed
+from swarmproof.client.connections.multiplexer import Multiplexer
+from swarmproof.client.connections.strays import OnStray
+from swarmproof.client.connections.transport import Endpoint, TlsFilter
+from swarmproof.client.recording.failures import ConnectFailed, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import note_unfinished_body
-from swarmproof.load.recording.failures import ConnectFailed, RequestFailure
-from swarmproof.records.recorder import recorder
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.records.histories.call_outcomes import peer_of
 from swarmproof.records.run.load_kinds import OTHER_PROTOCOL
-from swarmproof.records.tracking.call_outcomes import peer_of
 from swarmproof.users.http.messages.http2_messages import translate_request
 from swarmproof.users.http.messages.http2_response import ResponseReader
 from swarmproof.users.http.messages.reader import Answer, HttpCall

@@ -4,8 +4,8 @@ from collections import deque
 
 from gevent.event import AsyncResult
 
-from swarmproof.load.connections.strays import OnStray
-from swarmproof.load.connections.transport import Endpoint
+from swarmproof.client.connections.strays import OnStray
+from swarmproof.client.connections.transport import Endpoint
 from swarmproof.users.http.messages.urls import Address
 from swarmproof.users.http.transport.connecting import Terms
 from swarmproof.users.http.transport.connection import HttpConnection

@@ -11,12 +11,12 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
-from swarmproof.load.connections.base import BaseConnection
-from swarmproof.load.connections.call import Call
+from swarmproof.client.connections.base import BaseConnection
+from swarmproof.client.connections.call import Call
+from swarmproof.client.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import DROPPED
-from swarmproof.load.recording.failures import ConnectionLost, ReplyTimeout, RequestFailure
-from swarmproof.records.tracking.call_log import LISTENERS, log_for
-from swarmproof.records.tracking.redirect_steps import FOLLOWING, RedirectStep
+from swarmproof.load.tracking.call_log import LISTENERS, log_for
+from swarmproof.load.tracking.redirect_steps import FOLLOWING, RedirectStep
 from swarmproof.users.http.cookies import Cookies
 from swarmproof.users.http.failures import TooManyRedirects
 from swarmproof.users.http.messages.encoder import NO_BODY, Body, Encoder, Template, header_text

@@ -8,8 +8,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
-from swarmproof.load.connections.transport import client_context
-from swarmproof.load.connections.trust import Trust
+from swarmproof.client.connections.transport import client_context
+from swarmproof.client.connections.trust import Trust
 
 Factory = Callable[..., ssl.SSLContext]
 #: Returns the context for a connection that is verified, or for one that is not.

@@ -22,7 +22,7 @@ from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.text_files import NotTextError
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.sockets.loopback import LOOPBACK, LOOPBACK_NAMES
-lazy from swarmproof.running.plan.variables import with_variables
+lazy from swarmproof.supervisor.plan.variables import with_variables
 lazy from swarmproof.systems.command.config import CommandTable
 lazy from swarmproof.targets.base import Context
 lazy from swarmproof.targets.runtime.ending import undisturbed

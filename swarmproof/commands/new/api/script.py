@@ -25,8 +25,8 @@ from swarmproof.commands.new.api.skips import Skip
 from swarmproof.commands.new.plan import LIMITS, USUAL_LOCUSTFILE
 from swarmproof.commands.new.protocol import MAX_NAME_CHARS, load_template
 from swarmproof.commands.new.run_time import ENDS_BY_ITSELF, LOGIN_WAIT, RAMP, WARM_UP
-from swarmproof.running.plan.for_locustfile import toml_text
-from swarmproof.running.plan.toml import dump_toml
+from swarmproof.supervisor.plan.for_locustfile import toml_text
+from swarmproof.supervisor.plan.toml import dump_toml
 from swarmproof.workloads.resources.endpoint import Endpoint
 from swarmproof.workloads.resources.fields import Field
 from swarmproof.workloads.resources.templates import TEXT, UUID

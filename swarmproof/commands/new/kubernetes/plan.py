@@ -15,7 +15,7 @@ from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.commands.new.run_time import timing_lines
 from swarmproof.core.listing import and_more, name_some
 from swarmproof.core.redaction import redact
-from swarmproof.running.plan.for_locustfile import toml_text
+from swarmproof.supervisor.plan.for_locustfile import toml_text
 from swarmproof.systems.kubernetes.copying import exposure, hooks, isolation, rendering, requirements
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests
 from swarmproof.systems.kubernetes.copying.names import Names

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from swarmproof.commands.new.kubernetes import installation
 from swarmproof.commands.new.protocol import NewFilesError, load_template
 from swarmproof.load.fleet.joining.files import imported_packages
-from swarmproof.running.launcher.pods.manifest import USER
+from swarmproof.supervisor.launcher.pods.manifest import USER
 
 _REQUIREMENTS: Final = "# Packages that the workers need besides swarmproof. Add any others that your locustfile uses."
 _CONSTRAINTS: Final = "# The versions on the machine that starts the runs. A line here does not install its package."

@@ -11,7 +11,7 @@ from swarmproof.load.control.queue_state import PROSPECTS
 from swarmproof.load.feeds.queues.ending import Outlook
 from swarmproof.load.locust_adapter.environment.parts import runner_of
 from swarmproof.load.locust_adapter.users import STOPPING, state_of
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 
 def users_by_greenlet(environment: Environment) -> dict[Any, Any]:

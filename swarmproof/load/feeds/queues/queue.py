@@ -9,7 +9,7 @@ from swarmproof.load.feeds.errors import FeedError, FeedTimeout, FeedUsedUp
 from swarmproof.load.feeds.queues.asker import NoRow
 from swarmproof.load.feeds.queues.process import PROCESS
 from swarmproof.load.feeds.queues.rows import decode, encode, hide_secrets
-from swarmproof.load.timing.row_waits import RowWait
+from swarmproof.load.scheduling.timing.row_waits import RowWait
 
 #: Each queue has a line in the result, and the process visits all of them for each row.
 MAX_QUEUES: Final = 100

@@ -14,7 +14,7 @@ from swarmproof.load.feeds.queues import activity
 from swarmproof.load.feeds.queues.asker import NoRow, Place, QueueAsker
 from swarmproof.load.feeds.queues.ending import Idle
 from swarmproof.load.feeds.sharing import ASK_AGAIN_S
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 #: A user that is to stop after its task, as in a ramp-down, waits this long for a row.
 _DISMISSED_WAITS_S: Final = 1.0

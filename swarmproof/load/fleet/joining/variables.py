@@ -15,7 +15,7 @@ from locust.runners import WorkerRunner
 from swarmproof.load.fleet.joining.files import MACHINE_VARIABLES
 from swarmproof.load.fleet.joining.messages import MISSING_VARIABLES
 from swarmproof.load.locust_adapter.runtime.variable_watch import watch_variables
-from swarmproof.load.observing.script_exceptions import is_users
+from swarmproof.load.script.script_exceptions import is_users
 from swarmproof.records.run.load_kinds import MISSING_VARIABLE
 from swarmproof.records.run.observations import Observation, append_observation, tolerate_options
 from swarmproof.records.run_directory import RunDirectory

@@ -7,11 +7,11 @@ from typing import Any, Final
 
 from swarmproof.core.units import NS_PER_MS
 from swarmproof.load.locust_adapter.frames import caught_by_locust
+from swarmproof.load.tracking.call_log import CallLog, current_log, log_for, split_url
+from swarmproof.load.tracking.recorder import Recorded
+from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.protocols.grpc_codes import is_standard_read
-from swarmproof.records.recorder import Recorded
-from swarmproof.records.tracking.call_log import CallLog, current_log, log_for, split_url
-from swarmproof.records.tracking.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
-from swarmproof.records.tracking.script_objects import attribute_of
+from swarmproof.records.histories.call_outcomes import GRPC, READING, Answer, CallOutcome, Decision, Delivery, Kind
 
 #: A longer response time is not believed.
 _MAX_RESPONSE_MS: Final = 86_400_000
@@ -37,7 +37,7 @@ def on_request(request_type: Any = "", name: Any = "", exception: Any = None, **
     note_report(call, has_failed=bool(exception))
 
 
-# Our own clients may keep counting successes without an event (`swarmproof.load.recording.requests`).
+# Our own clients may keep counting successes without an event (`swarmproof.client.recording.requests`).
 on_request.skips_recorded = True  # type: ignore[attr-defined]
 
 

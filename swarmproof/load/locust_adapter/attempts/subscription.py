@@ -9,7 +9,7 @@ from swarmproof.load.locust_adapter.attempts.http_libraries import observe_httpx
 from swarmproof.load.locust_adapter.attempts.request_events import on_request
 from swarmproof.load.locust_adapter.attempts.sockets import observe_sockets
 from swarmproof.load.locust_adapter.http_clients.in_flight import wrap_sessions
-from swarmproof.records.tracking.call_log import LISTENERS, Listener, Moment
+from swarmproof.load.tracking.call_log import LISTENERS, Listener, Moment
 
 # At once: a listener that comes after our clients have been made would make them fire an event for each success.
 events.request.add_listener(on_request)

@@ -13,7 +13,7 @@ from urllib3 import HTTPConnectionPool, HTTPSConnectionPool
 from urllib3.connection import HTTPConnection, HTTPSConnection
 
 from swarmproof.core.portable import system
-from swarmproof.records.tracking.call_log import LISTENERS, log_for
+from swarmproof.load.tracking.call_log import LISTENERS, log_for
 
 #: Set on a pool manager: the keys of its pools, each with the manager's settings at that time. A reference to a pool
 #: would keep its connections open after the manager has dropped it.

@@ -9,7 +9,7 @@ from locust import clients
 from locust.contrib import fasthttp
 
 from swarmproof.load.locust_adapter.patches import replace, wrap
-from swarmproof.records.tracking.lineage import note_failure
+from swarmproof.load.tracking.lineage import note_failure
 
 STOCK_CLASSES: Final = (clients.ResponseContextManager, fasthttp.ResponseContextManager)
 

@@ -7,11 +7,11 @@ from typing import Any, Final
 
 from gevent import getcurrent
 
+from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.user_life import count_late_failure, life_of, sender_of
 from swarmproof.records.internal_errors import bookkeeping
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.load_kinds import RESENT_REQUEST, UNFINISHED_BODY
-from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.user_life import count_late_failure, life_of, sender_of
 
 #: No server gives up on an idle connection sooner than this.
 IDLE_FROM_NS: Final = 100_000_000

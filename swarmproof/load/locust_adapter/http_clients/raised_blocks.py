@@ -8,9 +8,9 @@ from collections.abc import Callable
 
 from gevent import Timeout, getcurrent
 
+from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 from swarmproof.records.internal_errors import bookkeeping
-from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.greenlet_state import greenlet_state
 
 
 @bookkeeping

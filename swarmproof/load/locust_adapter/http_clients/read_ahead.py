@@ -9,8 +9,8 @@ import gevent
 from gevent.queue import Queue
 from geventhttpclient.response import HTTPConnectionClosed
 
+from swarmproof.load.tracking.stream_life import StreamLife
 from swarmproof.protocols.errors import RemoteProtocolError
-from swarmproof.records.tracking.stream_life import StreamLife
 
 #: Up to 4 MiB wait for the script. Then the server is held up, as by any slow client.
 _PIECE_BYTES: Final = 4_096

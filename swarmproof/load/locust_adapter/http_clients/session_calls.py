@@ -8,10 +8,10 @@ from typing import Any, Final
 from swarmproof.load.locust_adapter.attempts.request_events import note_report
 from swarmproof.load.locust_adapter.http_clients.caught_responses import script_result
 from swarmproof.load.locust_adapter.patches import Function
+from swarmproof.load.tracking.call_log import CallLog, current_log, log_for
+from swarmproof.load.tracking.graphql import is_graphql
+from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Decision
 from swarmproof.records.internal_errors import internal_errors
-from swarmproof.records.tracking.call_log import CallLog, current_log, log_for
-from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Decision
-from swarmproof.records.tracking.graphql import is_graphql
 
 #: Each takes the session, the arguments of `request` by name, and a function that sends it. It returns the response.
 #: They are called while anybody subscribes to attempts.

@@ -17,13 +17,13 @@ from geventhttpclient.response import HTTPConnectionClosed
 
 from swarmproof.load.locust_adapter.http_clients.hidden_failures import fail_afterwards
 from swarmproof.load.locust_adapter.http_clients.read_ahead import ReadAhead
+from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.peer_watch import PeerWatch
+from swarmproof.load.tracking.stream_life import StreamLife, fails_block, mark_counted
+from swarmproof.load.tracking.task_failures import note_task_failure
+from swarmproof.load.tracking.timed_events import ALREADY_READ, RawEvents, timed_events
 from swarmproof.protocols.errors import RemoteProtocolError
 from swarmproof.protocols.event_stream import Event, EventParser, check_response, is_event_stream
-from swarmproof.records.tracking.greenlet_state import greenlet_state
-from swarmproof.records.tracking.peer_watch import PeerWatch
-from swarmproof.records.tracking.stream_life import StreamLife, fails_block, mark_counted
-from swarmproof.records.tracking.task_failures import note_task_failure
-from swarmproof.records.tracking.timed_events import ALREADY_READ, RawEvents, timed_events
 
 
 class StockStream:

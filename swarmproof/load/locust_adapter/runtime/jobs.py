@@ -9,8 +9,8 @@ from typing import Any
 from gevent import Greenlet, getcurrent
 
 from swarmproof.load.locust_adapter.patches import Function, around
+from swarmproof.load.tracking.greenlet_state import GreenletState, greenlet_state
 from swarmproof.records.internal_errors import internal_errors
-from swarmproof.records.tracking.greenlet_state import GreenletState, greenlet_state
 
 Job = Callable[[], Any]
 Submit = Callable[[Job], Future[Any]]

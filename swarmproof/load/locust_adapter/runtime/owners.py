@@ -9,7 +9,7 @@ from locust import User
 from swarmproof.load.locust_adapter import patches
 from swarmproof.load.locust_adapter.runtime.jobs import inherit_state
 from swarmproof.load.locust_adapter.users import note_stopped_users
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 
 _ON_START: Final = "_swarmproof_on_start"
 

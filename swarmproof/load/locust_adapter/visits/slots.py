@@ -30,11 +30,11 @@ from swarmproof.load.locust_adapter.task_starts import current_gate, has_fresh_s
 from swarmproof.load.locust_adapter.users import RUNNING, STOPPING, WAITING, unwrap_on_stop, wrap_on_stop
 from swarmproof.load.locust_adapter.visits.leftovers import Leftovers
 from swarmproof.load.locust_adapter.visits.whole_runs import begin_run, end_visit
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.exception_state import exception_state
-from swarmproof.records.tracking.greenlet_state import VisitSlot, greenlet_state
-from swarmproof.records.tracking.scheduled_tasks import GreenletSchedule
-from swarmproof.records.tracking.user_life import UserLife, count_think_time, fail_visit, life_of
+from swarmproof.load.tracking.exception_state import exception_state
+from swarmproof.load.tracking.greenlet_state import VisitSlot, greenlet_state
+from swarmproof.load.tracking.recorder import recorder
+from swarmproof.load.tracking.scheduled_tasks import GreenletSchedule
+from swarmproof.load.tracking.user_life import UserLife, count_think_time, fail_visit, life_of
 
 logger = logging.getLogger(__name__)
 

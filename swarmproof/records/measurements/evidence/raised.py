@@ -9,11 +9,11 @@ from typing import Any, Final, NamedTuple
 
 from swarmproof.core.redaction import redact
 from swarmproof.core.units import NS_PER_S
+from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.lineage import note_failure
 from swarmproof.records.measurements.evidence.limits import KINDS_KEPT, OTHERS, TEXT_KEPT
 from swarmproof.records.measurements.second_counts import add_counts
 from swarmproof.records.service.failure_places import TaskFailure
-from swarmproof.records.tracking.greenlet_state import greenlet_state
-from swarmproof.records.tracking.lineage import note_failure
 
 
 def note_loss(greenlet: Any, at_ns: int | None) -> None:

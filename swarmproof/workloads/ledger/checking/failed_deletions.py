@@ -11,8 +11,8 @@ from swarmproof.judge.checker import Asked
 from swarmproof.judge.foreign.events import LARGEST
 from swarmproof.protocols.grpc_codes import Code
 from swarmproof.records.histories.block_traces import GRPC_OK, NOT_FOUND, BlockTrace, Ending, StoredAttempt
+from swarmproof.records.histories.call_outcomes import Delivery
 from swarmproof.records.histories.ledgers import CHANGE, DELETE, WRITE
-from swarmproof.records.tracking.call_outcomes import Delivery
 from swarmproof.workloads.ledger.checking.audit import Audit
 from swarmproof.workloads.ledger.checking.discrepancies import Cause, Uncertainty
 from swarmproof.workloads.ledger.checking.evidence import entries

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, Final
 import gevent
 import requests
 
+from swarmproof.client.recording.failures import RequestFailure
 from swarmproof.core.units import NS_PER_S
-from swarmproof.load.observing.observers import is_spared, observing
-from swarmproof.load.recording.failures import RequestFailure
 from swarmproof.load.rehearsal.hooks import note_exception, note_response, noting_login
+from swarmproof.load.script.observers import is_spared, observing
+from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.run.faults import FaultRecord
-from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.ledger.readers.read_client import (
     CONNECT_S,
     BrokenReader,

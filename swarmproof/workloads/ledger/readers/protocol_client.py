@@ -5,9 +5,8 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from swarmproof.load.calls.client import CallClient
-from swarmproof.load.options import OptionMistake
-from swarmproof.load.recording.failures import (
+from swarmproof.client.calls.client import CallClient
+from swarmproof.client.recording.failures import (
     ConnectFailed,
     ConnectionLost,
     ReplyTimeout,
@@ -17,7 +16,8 @@ from swarmproof.load.recording.failures import (
     UnexpectedResult,
     UserCodeRaised,
 )
-from swarmproof.load.recording.requests import Recording
+from swarmproof.client.recording.requests import Recording
+from swarmproof.load.options import OptionMistake
 from swarmproof.protocols.errors import LocalProtocolError
 from swarmproof.records.service.control_counts import ControlCounts
 from swarmproof.workloads.ledger.readers.read_client import BrokenReader, ReadClient, ReadError, describe

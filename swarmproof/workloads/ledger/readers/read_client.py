@@ -20,12 +20,12 @@ from locust import User
 from locust.env import Environment
 from urllib3.exceptions import InsecureRequestWarning
 
+from swarmproof.client.connections.trust import Trust
 from swarmproof.core.message import Message, ProblemError
 from swarmproof.core.redaction import redact
-from swarmproof.load.connections.trust import Trust
 from swarmproof.load.locust_adapter.http_clients.response_classes import set_response_class
-from swarmproof.load.observing.observers import is_observing, observing
 from swarmproof.load.rehearsal.hooks import Rehearsal, note_read, noting_login
+from swarmproof.load.script.observers import is_observing, observing
 from swarmproof.workloads.ledger.readers.read_trace import Trace
 from swarmproof.workloads.ledger.readers.trusting import TrustingSession, host_of, trust_of, users_verify
 

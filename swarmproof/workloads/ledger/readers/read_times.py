@@ -9,8 +9,8 @@ from weakref import WeakKeyDictionary
 from gevent import getcurrent
 from locust import events
 
-from swarmproof.records.tracking.call_log import OBSERVERS
-from swarmproof.records.tracking.call_outcomes import READING
+from swarmproof.load.tracking.call_log import OBSERVERS
+from swarmproof.records.histories.call_outcomes import READING
 
 _MAX_REMEMBERED: Final = 100
 #: Some clients round their response times.

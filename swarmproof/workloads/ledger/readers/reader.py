@@ -16,12 +16,12 @@ import gevent
 from swarmproof.core.message import SEE_READS
 from swarmproof.core.redaction import redact
 from swarmproof.load.fleet.distributed.worker_files import WORKER_FILES
+from swarmproof.load.tracking.script_objects import attribute_of
 from swarmproof.records.histories.entry_values import Values, selected
 from swarmproof.records.histories.ledgers import as_text
 from swarmproof.records.histories.operations import FAIL
 from swarmproof.records.step_progress import StallTimer
 from swarmproof.records.steps import advance
-from swarmproof.records.tracking.script_objects import attribute_of
 from swarmproof.workloads.ledger.readers.listener import Listener
 from swarmproof.workloads.ledger.readers.read_client import (
     STALL_S,

@@ -8,7 +8,7 @@ import locust  # noqa: F401  (it must patch ssl before requests imports it)
 import requests
 from locust.env import Environment
 
-from swarmproof.load.connections.trust import Trust
+from swarmproof.client.connections.trust import Trust
 
 
 def trust_of(user: Any, environment: Environment) -> Trust | None:

@@ -10,8 +10,7 @@ from urllib.parse import unquote
 from swarmproof.core.redaction.known import redact_path
 from swarmproof.core.redaction.urls import without_tokens
 from swarmproof.records.histories.block_traces import GRPC_OK, MAX_PATH_LENGTH, StoredAttempt
-from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.tracking.call_outcomes import (
+from swarmproof.records.histories.call_outcomes import (
     GRPC,
     REPEATING,
     Answer,
@@ -20,6 +19,7 @@ from swarmproof.records.tracking.call_outcomes import (
     Delivery,
     Kind,
 )
+from swarmproof.records.histories.operations import FAIL, INFO, OK
 from swarmproof.workloads.ledger.acknowledgement import is_acknowledgement
 
 #: What may differ between the attempts of one operation: times, counters and random ids.

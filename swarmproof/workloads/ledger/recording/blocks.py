@@ -11,8 +11,8 @@ from urllib.parse import quote, quote_plus
 from gevent import Greenlet, GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.runtime.jobs import Job, Submit, intercept_jobs
-from swarmproof.records.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, Moment
-from swarmproof.records.tracking.call_outcomes import CallOutcome, Delivery, Kind
+from swarmproof.load.tracking.call_log import LISTENERS, OBSERVERS, WATCHED, CallLog, Moment
+from swarmproof.records.histories.call_outcomes import CallOutcome, Delivery, Kind
 from swarmproof.workloads.ledger.recording.attempts import BlockAttempt
 
 #: A shorter ref could occur in an unrelated request by chance.

@@ -20,14 +20,14 @@ from locust import events
 
 from swarmproof.core.redaction import redact
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
-from swarmproof.load.observing.observers import is_observing
+from swarmproof.load.script.observers import is_observing
 from swarmproof.load.setups.registry import SETUPS
+from swarmproof.load.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
+from swarmproof.load.tracking.greenlet_state import greenlet_state
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.clock import read_clock, shift_ns
+from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Delivery, Kind
 from swarmproof.records.histories.ledgers import OutsideRequests
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.call_log import MAX_SKIPPED, SKIPPED, Moment, request_key
-from swarmproof.records.tracking.call_outcomes import Answer, CallOutcome, Delivery, Kind
-from swarmproof.records.tracking.greenlet_state import greenlet_state
 from swarmproof.workloads.ledger.request_paths import shape_of
 
 _REPORT_KEY: Final = "swarmproof_outside"

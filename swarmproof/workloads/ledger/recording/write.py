@@ -13,18 +13,18 @@ from typing import Any, Final
 from gevent import GreenletExit, getcurrent
 
 from swarmproof.load.locust_adapter.attempts.subscription import observe_imported_clients
-from swarmproof.load.observing.listener_errors import listener_errors
+from swarmproof.load.script.listener_errors import listener_errors
 from swarmproof.load.setups.registry import SETUPS
 from swarmproof.load.startup.script_output import warn_on_console
+from swarmproof.load.tracking.graphql import is_graphql
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import ledgers as records
 from swarmproof.records.histories.block_traces import MAX_ATTEMPTS, BlockTrace, Ending, pack_reply
+from swarmproof.records.histories.call_outcomes import GRPC, Answer, CallOutcome, Decision, Delivery, Kind
 from swarmproof.records.histories.entry_values import Values
 from swarmproof.records.histories.ledgers import LedgerLog, as_text
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.recorder import recorder
 from swarmproof.records.run.traffic import address_of
-from swarmproof.records.tracking.call_outcomes import GRPC, Answer, CallOutcome, Decision, Delivery, Kind
-from swarmproof.records.tracking.graphql import is_graphql
 from swarmproof.workloads.ledger.readers.read_times import note_block
 from swarmproof.workloads.ledger.recording.attempts import (
     BlockAttempt,

@@ -23,11 +23,11 @@ import gevent
 from swarmproof.core.json_members import leaves
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.names import may_be_secret
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
 from swarmproof.records.histories.entry_values import values_of
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.recorder import recorder
 from swarmproof.workloads.ledger.recording.edits import Edit
 from swarmproof.workloads.ledger.recording.write import MAX_KEY_LENGTH, WATCHED_BLOCKS, Write
 from swarmproof.workloads.ledger.request_paths import matches, shape_of

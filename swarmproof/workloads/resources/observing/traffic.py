@@ -10,12 +10,12 @@ from gevent import getcurrent
 
 from swarmproof.load.locust_adapter.attempts.subscription import subscribe
 from swarmproof.load.locust_adapter.http_clients.session_calls import INTERCEPTORS
+from swarmproof.load.tracking.call_log import Moment
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.histories import resource_notes as notes
+from swarmproof.records.histories.call_outcomes import CallOutcome, Kind
 from swarmproof.records.histories.events import EventLog
 from swarmproof.records.histories.operations import FAIL, INFO, OK
-from swarmproof.records.recorder import recorder
-from swarmproof.records.tracking.call_log import Moment
-from swarmproof.records.tracking.call_outcomes import CallOutcome, Kind
 from swarmproof.workloads.resources.clients import COVERED, WRITING, Call, covered, encoded
 from swarmproof.workloads.resources.declaration import RESOURCES
 from swarmproof.workloads.resources.observing.observer import Observer, outcome_of

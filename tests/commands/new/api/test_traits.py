@@ -18,9 +18,9 @@ from tests.commands.new.api.test_command import FOLDERS, declared, new_api, run_
 from tests.commands.new.api.test_skips import found
 from tests.commands.new.api.traits import FORMS, PREFIX, Collections, Traits, combinations
 from tests.commands.new.elsewhere import run
-from tests.ground_truth.expected import check_named
-from tests.ground_truth.locust_runs import load
-from tests.ground_truth.values.test_runs import counts
+from tests.support.truth.expected import check_named
+from tests.support.truth.locust_runs import load
+from tests.workloads.ledger.values.test_runs import counts
 
 BY_HAND = {
     "posts": (Traits("rendered", "trash", status=202, has_copies=True), "valid"),

@@ -1,4 +1,4 @@
-"""The comparison of counts, on constructed records. tests/ground_truth/planted has the real runs."""
+"""The comparison of counts, on constructed records. tests/end_to_end/planted has the real runs."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The boundaries of the check `load`, on constructed records. tests/ground_truth/account has the real runs."""
+"""The boundaries of the check `load`, on constructed records. tests/judge/checks/load/account has the real runs."""
 
 import random
 import shlex
@@ -14,7 +14,7 @@ from swarmproof.judge.checks.load import check as load_check
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.measurements.latency import FAILED
 from swarmproof.records.measurements.load_account import BETWEEN_TASKS
-from tests.ground_truth.simulator.crowd import Crowd
+from tests.judge.outages.simulator.crowd import Crowd
 from tests.judge.outages.test_impact import Load, between
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK, Session
 

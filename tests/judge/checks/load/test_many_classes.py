@@ -7,7 +7,7 @@ import pytest
 
 from swarmproof.judge.judging import verdict_of
 from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, resolve
-from tests.ground_truth.simulator.sketch import Sketch
+from tests.judge.outages.simulator.sketch import Sketch
 
 
 def calls_to_judge(count: int, load: dict) -> int:

@@ -21,9 +21,9 @@ from swarmproof.records.measurements.latency import FAILED, OK, LatencyRecorder,
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
-from tests.ground_truth.simulator.scenario import READ
-from tests.ground_truth.simulator.user import CLASS
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.scenario import READ
+from tests.judge.outages.simulator.user import CLASS
+from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.stated import outage_in
 
 #: The start of the load on the monotonic clock.

@@ -12,8 +12,8 @@ from swarmproof.judge.outages.recovery import Imprecision, length_text, recovery
 from swarmproof.judge.outages.recovery_times import attributed, for_clients, recovery_from
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 from swarmproof.records.run.run_info import Absence, RunInfo
-from tests.ground_truth.simulator.scenario import READ, WRITE
 from tests.judge.outages.results.cases import BRIEF, NEVER, START_S, fault, incident, ns, slowdown
+from tests.judge.outages.simulator.scenario import READ, WRITE
 from tests.judge.outages.stated import outage_in
 from tests.judge.outages.test_affected import target
 

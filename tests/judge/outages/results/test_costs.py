@@ -11,8 +11,6 @@ from swarmproof.records.histories.operations import OperationLog
 from swarmproof.records.measurements.latency import LatencyLog
 from swarmproof.records.run.faults import append_fault, read_faults
 from swarmproof.records.run_directory import OUTAGES_CSV, RUN_JSON, RunDirectory
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.user import TICK
 from tests.judge.build import history_of, put
 from tests.judge.outages.results.cases import (
     BRIEF,
@@ -24,6 +22,8 @@ from tests.judge.outages.results.cases import (
     recorded,
     with_impact,
 )
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.user import TICK
 from tests.judge.outages.test_affected import target
 
 PUT = "kv put"

@@ -15,9 +15,6 @@ from swarmproof.judge.traffic.dependence import USE_ALL_NODES
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import ACCEPTED_ERRORS
 from swarmproof.records.run.traffic import Listener, Traffic
-from tests.ground_truth.simulator.scenario import LOGIN, READ, WRITE
-from tests.ground_truth.simulator.user import TICK
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     BRIEF,
     DOWN,
@@ -39,6 +36,9 @@ from tests.judge.outages.results.cases import (
     unserved,
     with_impact,
 )
+from tests.judge.outages.simulator.scenario import LOGIN, READ, WRITE
+from tests.judge.outages.simulator.user import TICK
+from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.stated import outage_in
 from tests.judge.outages.test_affected import target
 

@@ -21,9 +21,6 @@ from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.records.measurements.connection_account import DropCause
 from swarmproof.records.measurements.latency import LatencyRecorder
 from swarmproof.records.measurements.roles import Role
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.user import CLASS, DIAL, TICK
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     BRIEF,
     NEVER,
@@ -40,6 +37,9 @@ from tests.judge.outages.results.cases import (
     with_impact,
     with_incidents,
 )
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.user import CLASS, DIAL, TICK
+from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.stated import outage_in
 
 DOUBT = Doubt(DoubtKind.UNRECORDED)

@@ -16,9 +16,6 @@ from swarmproof.judge.outages.recovery import SlowdownDoubt, UserRecovery
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.phases import BY_HAND
 from swarmproof.records.service.interruptions import Interruption, InterruptionEnd, InterruptionKind
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.user import CLASS, TICK
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     DOWN,
     LATE,
@@ -36,6 +33,9 @@ from tests.judge.outages.results.cases import (
     unserved,
     with_impact,
 )
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.user import CLASS, TICK
+from tests.judge.outages.simulator.world import checked
 from tests.judge.outages.stated import outage_in
 
 #: The run had no run time, and ended its load by itself.

@@ -14,8 +14,8 @@ from swarmproof.records.run.observations import Observation
 from swarmproof.records.run.service_kinds import RESTART
 from swarmproof.report.changes.table import change_table
 from swarmproof.report.topics.examples import within_reach
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import NEVER, Sent, fault, ns, unexplained
+from tests.judge.outages.simulator.world import checked
 
 KV, RPC = "kv get", "rpc add"
 PORTS = {"kv": 1, "rpc": 2, "idle": 3}

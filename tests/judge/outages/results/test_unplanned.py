@@ -9,9 +9,6 @@ from swarmproof.judge.outages.decision.doubts import Doubt, DoubtKind
 from swarmproof.judge.outages.periods import HUNG, IDLE, SILENT, STALLED
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.user import DIAL
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     NEVER,
     START_S,
@@ -24,6 +21,9 @@ from tests.judge.outages.results.cases import (
     scheduled,
     with_incidents,
 )
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.user import DIAL
+from tests.judge.outages.simulator.world import checked
 
 CALL = "rpc call"
 DOUBT = Doubt(DoubtKind.UNRECORDED)

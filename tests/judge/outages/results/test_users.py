@@ -8,9 +8,6 @@ from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
 from swarmproof.records.service.interruptions import Activity, InterruptionEnd, InterruptionKind
-from tests.ground_truth.simulator.scenario import READ
-from tests.ground_truth.simulator.user import CLASS, TICK
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import (
     START_S,
     Sent,
@@ -21,6 +18,9 @@ from tests.judge.outages.results.cases import (
     with_impact,
     with_incidents,
 )
+from tests.judge.outages.simulator.scenario import READ
+from tests.judge.outages.simulator.user import CLASS, TICK
+from tests.judge.outages.simulator.world import checked
 
 PUSH, STOPPED = InterruptionKind.PUSH, InterruptionEnd.STOPPED
 STREAM, CALL = "GET /events", "rpc call"

@@ -10,9 +10,9 @@ from swarmproof.judge.run_events import gathered
 from swarmproof.judge.stall_discount import REPEAT_WITHOUT_STALLS
 from swarmproof.judge.verdict import NOT_APPLICABLE
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED
-from tests.ground_truth.simulator.scenario import READ
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import NEVER, Sent, fault, ns, observe, recorded, unexplained
+from tests.judge.outages.simulator.scenario import READ
+from tests.judge.outages.simulator.world import checked
 
 NO_REQUESTS = Sent(end_s=0)
 BROKEN, RECOVERS, TOO_LATE = (Sent(fails=(10, until_s)) for until_s in (NEVER, 13, 25))

@@ -9,8 +9,8 @@ from swarmproof.judge.outages.closing import Closing, lingering_until_s
 from swarmproof.judge.outages.periods import HUNG, STALLED, TOO_RARE
 from swarmproof.judge.outages.subjects import ALL_NAMES
 from swarmproof.records.measurements.latency import FAILED
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace, incident, silence
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace, incident, silence
 
 
 def closing(trace, *known):

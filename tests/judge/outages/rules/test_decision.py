@@ -14,10 +14,10 @@ from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.periods import SILENT
 from swarmproof.judge.outages.reconnects import Omission, ScriptCause
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.scenario import READ
-from tests.ground_truth.simulator.trace import Trace
-from tests.ground_truth.simulator.world import checked
 from tests.judge.outages.results.cases import incident, recorded, with_impact
+from tests.judge.outages.simulator.scenario import READ
+from tests.judge.outages.simulator.trace import Trace
+from tests.judge.outages.simulator.world import checked
 from tests.support.processes import ROOT
 
 UNENDED, LATE = {"was_seen_to_end": False}, {"is_late": True}

@@ -11,8 +11,8 @@ from swarmproof.judge.outages.recovery import Slowdown
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, OK
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace, incident
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace, incident
 
 SLOWING = {"kind": "cpu-limit"}
 #: The victim takes until 18 s to exit.

@@ -5,10 +5,10 @@ import pytest
 from swarmproof.judge.outages.ending import LATE_WATCH_S, MAX_CLOSING_S, RARE_WATCH_S, Awaited, Wait, awaited
 from swarmproof.records.measurements.latency import CANCELLED
 from swarmproof.records.measurements.stream_waits import STOPPED
-from tests.ground_truth.simulator.crowd import Crowd
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace
-from tests.ground_truth.simulator.user import TICK
+from tests.judge.outages.simulator.crowd import Crowd
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace
+from tests.judge.outages.simulator.user import TICK
 from tests.judge.outages.users.test_fates import shopper, ticks_and_alerts
 
 DEADLINE_S = 22

@@ -7,10 +7,10 @@ import pytest
 from swarmproof.judge.outages.periods import HUNG, SILENT
 from swarmproof.judge.outages.recovery import RecoveryTime
 from swarmproof.records.measurements.latency import CANCELLED
-from tests.ground_truth.simulator.crowd import Crowd
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace
-from tests.ground_truth.simulator.world import checked, result_of
+from tests.judge.outages.simulator.crowd import Crowd
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace
+from tests.judge.outages.simulator.world import checked, result_of
 
 
 def passes(world):

@@ -14,10 +14,10 @@ from swarmproof.records.histories.operations import Operation
 from swarmproof.records.measurements.evidence import CallFailure, Place, Raised
 from swarmproof.records.measurements.latency import UNKNOWN
 from swarmproof.records.run.fault_traits import SPIKE
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace, incident, silence
-from tests.ground_truth.simulator.user import TICK
 from tests.judge.build import history_of
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace, incident, silence
+from tests.judge.outages.simulator.user import TICK
 
 SLOWING = {"kind": "cpu-limit"}
 

@@ -10,8 +10,8 @@ from swarmproof.judge.outages.decision.rule import State
 from swarmproof.judge.outages.detection import Outage
 from swarmproof.judge.outages.periods import HUNG
 from swarmproof.records.measurements.latency import FAILED, OK
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace, incident
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace, incident
 
 #: In a pattern, "r" and "w" are a read and a write that succeed. The capitals fail.
 NAMES = {"r": READ, "w": WRITE}

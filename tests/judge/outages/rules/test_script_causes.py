@@ -9,9 +9,9 @@ from swarmproof.judge.outages.reconnects import Omission, earlier_overload, is_o
 from swarmproof.records.measurements.latency import FAILED, OK
 from swarmproof.records.measurements.refused_calls import UNNAMED
 from swarmproof.records.run.load_kinds import NOT_RECONNECTED, SETUP_NOT_REPEATED
-from tests.ground_truth.simulator.scenario import READ
-from tests.ground_truth.simulator.trace import Trace
-from tests.ground_truth.simulator.user import DIAL
+from tests.judge.outages.simulator.scenario import READ
+from tests.judge.outages.simulator.trace import Trace
+from tests.judge.outages.simulator.user import DIAL
 
 CALL = "rpc call"
 

@@ -9,10 +9,10 @@ from swarmproof.judge.outages.impact import beside_faults
 from swarmproof.judge.outages.periods import TOO_RARE
 from swarmproof.judge.outages.recovery import UserRecovery
 from swarmproof.records.measurements.latency import CANCELLED, FAILED, UNKNOWN
-from tests.ground_truth.simulator.crowd import Crowd
-from tests.ground_truth.simulator.scenario import READ, WRITE
-from tests.ground_truth.simulator.trace import Trace, incident, silence
-from tests.ground_truth.simulator.user import LISTEN, TICK
+from tests.judge.outages.simulator.crowd import Crowd
+from tests.judge.outages.simulator.scenario import READ, WRITE
+from tests.judge.outages.simulator.trace import Trace, incident, silence
+from tests.judge.outages.simulator.user import LISTEN, TICK
 from tests.judge.outages.stated import outage_in
 from tests.judge.outages.users.test_fates import shopper
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load
+from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load
 from tests.judge.outages.slowdowns.test_rule import RATE, USERS, case, played, slow, slowdowns
 
 ROLLING = (Fault(6, 24, "rolling-restart"),)

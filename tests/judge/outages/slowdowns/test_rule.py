@@ -11,9 +11,9 @@ from swarmproof.judge.outages.recovery import SlowdownDoubt as Doubt
 from swarmproof.judge.outages.slowdowns.normal import Baseline, ResponseTimes
 from swarmproof.judge.outages.subjects import RARE_NAMES
 from swarmproof.report.changes.table import change_table
-from tests.ground_truth.simulator.play import Run, play
-from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
-from tests.ground_truth.simulator.world import checked
+from tests.judge.outages.simulator.play import Run, play
+from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.judge.outages.simulator.world import checked
 
 USERS = Load(users=10, names=(READ,))
 RATE = Load(rate="10", users=100, names=(READ,))

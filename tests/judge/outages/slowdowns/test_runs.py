@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from swarmproof.running.search.summary import cost_cells
-from swarmproof.running.search.trial import Trial
+from swarmproof.supervisor.search.summary import cost_cells
+from swarmproof.supervisor.search.trial import Trial
 from tests.support.real_runs import real_run
 
 SERVER = """\

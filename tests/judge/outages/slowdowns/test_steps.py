@@ -7,8 +7,8 @@ import pytest
 
 from swarmproof.judge.checks.performance import thresholds
 from swarmproof.judge.outages.recovery import RecoveryTime
-from tests.ground_truth.simulator.play import Run, play
-from tests.ground_truth.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.judge.outages.simulator.play import Run, play
+from tests.judge.outages.simulator.scenario import READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
 
 
 def slow(begin_s: float, end_s: float = math.inf, **more: object) -> tuple[Harm]:

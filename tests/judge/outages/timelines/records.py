@@ -8,8 +8,8 @@ from swarmproof.records.loads.resolution import DeclaredClass, LoadOptions, reso
 from swarmproof.records.measurements import latency
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.stream_waits import ANSWERED
-from tests.ground_truth.simulator.user import CLASS
-from tests.ground_truth.simulator.world import World
+from tests.judge.outages.simulator.user import CLASS
+from tests.judge.outages.simulator.world import World
 
 #: The monotonic second in which the load starts.
 START = 1000

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from swarmproof.judge.outages.availability import Successes
-from tests.ground_truth.simulator.user import DIAL, TICK
+from tests.judge.outages.simulator.user import DIAL, TICK
 from tests.judge.outages.timelines.records import (
     PAGE,
     START,

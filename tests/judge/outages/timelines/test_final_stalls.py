@@ -2,8 +2,19 @@
 
 import pytest
 
-from tests.ground_truth.simulator.play import play
-from tests.ground_truth.simulator.scenario import EXPORT, POLL, READ, WRITE, Effect, Fault, Harm, Load, Scenario, Server
+from tests.judge.outages.simulator.play import play
+from tests.judge.outages.simulator.scenario import (
+    EXPORT,
+    POLL,
+    READ,
+    WRITE,
+    Effect,
+    Fault,
+    Harm,
+    Load,
+    Scenario,
+    Server,
+)
 
 pytestmark = pytest.mark.truth
 

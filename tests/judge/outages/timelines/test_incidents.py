@@ -9,7 +9,7 @@ from swarmproof.judge.outages.periods import FAILED, HUNG, SILENT, STALLED
 from swarmproof.judge.outages.silence import Gap
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES
 from swarmproof.records.measurements.evidence import SHORTAGES, USERS_ENDED
-from tests.ground_truth.simulator.user import DIAL
+from tests.judge.outages.simulator.user import DIAL
 from tests.judge.outages.timelines.records import (
     CALL,
     OTHER,

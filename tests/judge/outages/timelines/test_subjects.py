@@ -9,7 +9,7 @@ import pytest
 from swarmproof.judge.outages.subjects import ALL_NAMES, RARE_NAMES, in_words
 from swarmproof.records.measurements.connection_account import ConnectionAccount
 from swarmproof.records.measurements.roles import Role
-from tests.ground_truth.simulator.user import DIAL, LISTEN, TICK, User
+from tests.judge.outages.simulator.user import DIAL, LISTEN, TICK, User
 from tests.judge.outages.timelines.records import (
     CALL,
     OTHER,

@@ -22,7 +22,7 @@ from swarmproof.records.measurements.roles import Role
 from swarmproof.records.run.faults import FaultRecord
 from swarmproof.records.run.run_info import RunInfo
 from swarmproof.records.service.interruptions import Activity, Interruption, InterruptionEnd, InterruptionKind
-from tests.records.service.process import ns
+from tests.load.tracking.process import ns
 
 #: Only `ORDER` has succeeded before the fault.
 ORDER, NEW, TICK, STREAM = "POST /order", "GET /new", "rpc push tick", "GET /events"

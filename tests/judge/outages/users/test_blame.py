@@ -12,7 +12,7 @@ from swarmproof.judge.verdict import INVALID, UNKNOWN, VALID
 from swarmproof.report.pages.series import served_series
 from swarmproof.report.summary import summary_of
 from swarmproof.report.topics.recovery import describe_users, users_of, users_text
-from tests.ground_truth.simulator.crowd import Crowd
+from tests.judge.outages.simulator.crowd import Crowd
 from tests.judge.outages.test_impact import Load
 from tests.judge.outages.test_reconnects import CALL
 from tests.judge.outages.users.test_fates import ORDER, PAGE, judged, seeds, shopper

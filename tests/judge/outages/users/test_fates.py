@@ -18,7 +18,7 @@ from swarmproof.judge.verdict import MISSED, UNKNOWN, VALID
 from swarmproof.records.measurements.generator_stalls import Stall
 from swarmproof.records.measurements.roles import Role
 from swarmproof.records.service.interruptions import InterruptionEnd
-from tests.ground_truth.simulator.crowd import Crowd
+from tests.judge.outages.simulator.crowd import Crowd
 from tests.judge.outages.test_reconnects import CALL, DIAL, TICK
 
 PAGE, ORDER = "GET /", "POST /order"

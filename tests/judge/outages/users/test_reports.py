@@ -18,7 +18,7 @@ from swarmproof.report.changes.subjects import events_of
 from swarmproof.report.contents import Contents
 from swarmproof.report.pages.series import served_series
 from swarmproof.report.topics.recovery import users_of
-from tests.ground_truth.simulator.crowd import Crowd
+from tests.judge.outages.simulator.crowd import Crowd
 from tests.judge.outages.test_reconnects import TICK
 from tests.judge.outages.users.test_fates import ORDER, PAGE, listener, shopper
 

@@ -32,7 +32,7 @@ from tests.judge.outages.users.rows import (
     served,
     wait,
 )
-from tests.records.service.process import ns
+from tests.load.tracking.process import ns
 
 SERIES = served(failures(10, 15, 6), 20)
 WORKS = Outage()

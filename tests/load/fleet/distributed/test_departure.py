@@ -217,7 +217,7 @@ def test_the_web_ui_waits_for_a_successor_and_lets_idle_workers_go(run: Run) -> 
 
 
 LEDGER = """
-from swarmproof.load.extension.processes import worker
+from swarmproof.load.process.processes import worker
 worker.is_same_directory = lambda directory, token: False  # as on another machine
 
 def stored(client):

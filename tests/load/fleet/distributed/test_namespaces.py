@@ -32,7 +32,7 @@ SCENARIO = """\
 import os
 from locust import constant, task
 from swarmproof.locustfiles.raft_kv import RaftKv
-from swarmproof.load.extension import always_record
+from swarmproof.load.process import always_record
 from swarmproof.users.envelope.user import EnvelopeUser
 class Store(RaftKv):
     host = os.environ["STORE"]

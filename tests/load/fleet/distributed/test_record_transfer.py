@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.load.extension.output.load_info import without_secrets
 from swarmproof.load.fleet.distributed import record_transfer
 from swarmproof.load.fleet.distributed.backlogs import Backlogs
 from swarmproof.load.fleet.distributed.record_transfer import MAX_UNSHIPPED_DELTAS, Receiver, Shipper
+from swarmproof.load.process.output.load_info import without_secrets
 from swarmproof.records.measurements.latency_recorder import Extent, LatencyRecorder
 from swarmproof.records.run_directory import RunDirectory
 

@@ -12,7 +12,7 @@ import pytest
 from swarmproof.records.measurements.latency import LatencyStore
 from swarmproof.records.run.run_info import read_run_info
 from swarmproof.records.run_directory import VERDICT_JSON, RunDirectory
-from tests.load.extension.test_extension import free_port
+from tests.load.process.test_extension import free_port
 from tests.support.processes import Process, ServerProcess, wait_until
 
 WITHIN_S = 60
@@ -20,7 +20,7 @@ WITHIN_S = 60
 SCRIPT = """\
 import logging, os, sys
 import gevent, locust
-from swarmproof.load.extension.processes import worker
+from swarmproof.load.process.processes import worker
 from swarmproof.locustfiles import raft_kv
 
 if "--worker" in sys.argv:

@@ -8,7 +8,7 @@ import pytest
 
 from swarmproof.load.fleet.joining import files
 from swarmproof.load.startup.arguments import LocustfileInfo
-from swarmproof.running.launcher.inspection import inspect_locustfile
+from swarmproof.supervisor.launcher.inspection import inspect_locustfile
 from swarmproof.targets.runtime.errors import TargetError
 
 KUBECONFIG = "apiVersion: v1\nclusters: []\ncontexts: []\n"

@@ -13,7 +13,7 @@ from swarmproof.core.fleet_key import KEY_VARIABLE, FleetKeyError, fleet_key
 from swarmproof.load.fleet.joining import archive
 from swarmproof.load.fleet.joining.address import MasterAddress
 from swarmproof.load.fleet.joining.scripts import compare_scripts, describe_script
-from swarmproof.running.launcher.worker_folder import private_folder, remove_abandoned_folders
+from swarmproof.supervisor.launcher.worker_folder import private_folder, remove_abandoned_folders
 from swarmproof.targets.runtime.errors import TargetError
 from swarmproof.targets.runtime.guard import Guard
 

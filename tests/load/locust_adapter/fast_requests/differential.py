@@ -35,9 +35,9 @@ from swarmproof.load.locust_adapter.fast_requests import session as fast_session
 from swarmproof.load.locust_adapter.fast_requests.switch import turn_off, turn_on
 from swarmproof.load.locust_adapter.http_clients import in_flight
 from swarmproof.load.locust_adapter.runtime.optimizations import SWITCH, TESTED
-from swarmproof.load.observing.exchanges import RawExchange
-from swarmproof.records.tracking.call_log import OBSERVERS, CallLog
-from swarmproof.records.tracking.greenlet_state import greenlet_state
+from swarmproof.load.script.exchanges import RawExchange
+from swarmproof.load.tracking.call_log import OBSERVERS, CallLog
+from swarmproof.load.tracking.greenlet_state import greenlet_state
 from tests.load.locust_adapter.fast_requests.server import Server
 from tests.load.locust_adapter.fast_requests.traffic import (
     OK,

@@ -2,8 +2,8 @@
 
 import json
 
-from swarmproof.running.plan.schema import load_plan
-from swarmproof.running.search.explore.candidates import candidates_of
+from swarmproof.supervisor.plan.schema import load_plan
+from swarmproof.supervisor.search.explore.candidates import candidates_of
 from swarmproof.systems.kubernetes.agent.routes import OTHER_POD, Place, backends_of, paths_at, routes_for_added
 from swarmproof.targets.network.packets import Impairment, Route
 from tests.systems.kubernetes import peers

@@ -16,8 +16,8 @@ from swarmproof.commands.new import commands
 from swarmproof.commands.new.protocol import NewFilesError
 from swarmproof.core.redaction import redact
 from swarmproof.core.redaction.known import forget
-from swarmproof.running.plan.errors import PlanError
-from swarmproof.running.plan.schema import load_plan
+from swarmproof.supervisor.plan.errors import PlanError
+from swarmproof.supervisor.plan.schema import load_plan
 from swarmproof.systems.kubernetes.copying.manifests import read_manifests
 from swarmproof.systems.kubernetes.copying.rendering import FRESH_NAMESPACE
 from tests.support.console import assert_exit

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from swarmproof.running.plan.errors import PlanError
+from swarmproof.supervisor.plan.errors import PlanError
 from swarmproof.systems.kubernetes.agent import needs
 from swarmproof.systems.kubernetes.copying.requirements import Requirement, missing
 from swarmproof.targets.base import FaultUse

@@ -8,12 +8,12 @@ import pytest
 import requests
 from gevent.server import StreamServer
 
-from swarmproof.load.connections.http2 import MAX_MOVES, StreamReset
+from swarmproof.client.connections.http2 import MAX_MOVES, StreamReset
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.protocols.http2 import frames
 from swarmproof.protocols.http2.frames import DATA, END_HEADERS, END_STREAM, HEADERS, frame, number_frame
 from swarmproof.records.measurements import violations
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http.requests_adapter import Http2Adapter
 from tests.load.in_process import in_process
 from tests.users.http.http2.servers import Http2User

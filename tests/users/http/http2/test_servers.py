@@ -5,9 +5,9 @@ from collections import Counter
 import gevent
 import pytest
 
-from swarmproof.load.recording.failures import ConnectFailed
+from swarmproof.client.recording.failures import ConnectFailed
+from swarmproof.load.tracking.recorder import recorder
 from swarmproof.records.measurements.evidence import Evidence
-from swarmproof.records.recorder import recorder
 from swarmproof.users.http import FastHttpUser
 from tests.load.in_process import in_process
 from tests.support.processes import wait_until

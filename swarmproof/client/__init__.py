@@ -1,0 +1,1 @@
+"""What every protocol's user and client is built from: the request, connections and recording."""

@@ -1,0 +1,47 @@
+"""Turns the end of a request into its `CallOutcome`."""
+
+from time import monotonic_ns
+from typing import TYPE_CHECKING, Any
+
+from swarmproof.client.recording.failures import CheckFailed, ServerError, ServerRefused
+from swarmproof.protocols.calls.messages import as_bytes
+from swarmproof.records.histories.call_outcomes import Answer, CallOutcome, Decision, Delivery, Kind
+
+if TYPE_CHECKING:
+    from swarmproof.client.base import Client
+
+
+def outcome_of(
+    client: Client, name: str, request: Any, sent_ns: int, failure: BaseException | None, *, reply: Any = None
+) -> CallOutcome:
+    """`reply` is None if none came, and `failure` if the request ended as it should."""
+    delivery, answer, code, decision = Delivery.ANSWERED, None, None, None
+    if not sent_ns:
+        delivery = Delivery.NOT_SENT
+    elif isinstance(failure, ServerError):
+        answer = Answer.REFUSAL if failure.is_refusal else Answer.ERROR
+        code, decision = failure.code, Decision.ACCEPTED if failure.is_allowed else None
+    elif isinstance(failure, ServerRefused):
+        answer = Answer.REFUSAL if failure.busy else Answer.ERROR
+    elif reply is not None:
+        answer, decision = Answer.REPLY, None if failure is None else Decision.FAILED
+    elif isinstance(failure, CheckFailed):
+        answer = Answer.VIOLATION
+    else:
+        delivery = Delivery.ONE_WAY if failure is None else Delivery.UNANSWERED
+    return CallOutcome(
+        Kind.MESSAGE,
+        client.request_type.upper(),
+        name,
+        name,
+        sent_ns,
+        request=as_bytes(request),
+        ended_ns=monotonic_ns(),
+        delivery=delivery,
+        peer=client.connection.peer,
+        answer=answer,
+        code=code,
+        decision=decision,
+        only_reads=client.only_reads(request),
+        lacks_setup=bool(client.connector.start_requests.missing),
+    )

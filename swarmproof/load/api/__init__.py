@@ -1,0 +1,1 @@
+"""What a script imports from the load. The import attaches swarmproof to Locust."""

@@ -1,0 +1,41 @@
+"""Prepares leader detection for clusters that a plan defines by commands or a compose file."""
+
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+
+from swarmproof.load.startup.launch import Launch
+from swarmproof.supervisor.launcher.locust_process import Load, LocustFleet
+from swarmproof.supervisor.launcher.scenarios import is_built_in
+from swarmproof.supervisor.load_hosts import environment_for
+from swarmproof.supervisor.plan.schema import Plan
+from swarmproof.supervisor.supervisor import Supervisor
+from swarmproof.targets.own_cluster import OwnCluster
+from swarmproof.targets.runtime.node import NodeSpec
+
+
+def prepare_own_clusters(supervisor: Supervisor, plan: Plan, files: Sequence[Path], launch: Launch, host: str) -> None:
+    """Let each such cluster ask the locustfile's users for its leader, and note which fault needs a leader.
+
+    Call this before the targets start. `files` are the locustfiles, and `host` is the users' `--host`.
+    """
+
+    def users_roles(cluster: OwnCluster) -> NodeSpec:
+        addresses = cluster.references()["nodes"].split(",")
+        is_loaded = any(address in host for address in addresses)
+        nodes = [(member.host, member.port) for member in cluster.members]
+        env = environment_for(plan.load.env, supervisor.targets)
+        hosts = {"host": host if is_loaded else cluster.address}
+        load = Load(files[0], 1, hosts=hosts, options=plan.load.locust_options, launch=launch, files=files, env=env)
+        fleet = LocustFleet(supervisor.run, load, supervisor.guard, supervisor.say)
+        directory = supervisor.run.nodes_dir / cluster.name / "leader"
+        return fleet.role_server(directory, addresses, nodes, is_loaded=is_loaded)
+
+    for cluster in supervisor.clusters:
+        if not isinstance(cluster, OwnCluster):
+            continue
+        if not all(map(is_built_in, files)):
+            cluster.users_roles = partial(users_roles, cluster)
+        for fault in plan.resolved_faults():
+            if fault.needs_leader and fault.affects(cluster.name):
+                cluster.leader_needed_by = fault.spec.what

@@ -1,0 +1,299 @@
+"""One step of a capacity search, as read from its run: did the system keep up, and if not, whose limit was it?"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+from swarmproof.core.exit_codes import EXIT_HARNESS, EXIT_INVALID, EXIT_UNKNOWN
+from swarmproof.core.lookups import reading_once
+from swarmproof.judge.checks.load.empty_feeds import empty_feeds
+from swarmproof.judge.checks.load.lag import MAX_THROTTLED_SHARE, was_bottleneck
+from swarmproof.judge.checks.performance.measuring import why_inapplicable
+from swarmproof.judge.checks.performance.stalled_limits import Delays
+from swarmproof.judge.limit_language.statistics import MIN
+from swarmproof.records.measurements.latency import RESPONSE
+from swarmproof.records.run.resources import ResourceReader
+from swarmproof.records.run.run_info import Machine
+from swarmproof.records.run_directory import RunDirectory
+from swarmproof.report.contents import Contents, read_contents
+from swarmproof.report.hops.waiting import Waiting
+from swarmproof.supervisor.search.capacity.bracket import GROWTH
+from swarmproof.supervisor.search.capacity.doubts import StepLimits
+from swarmproof.supervisor.search.capacity.goal import Goal
+from swarmproof.supervisor.search.capacity.sample_size import SampleSize, sample_size
+from swarmproof.supervisor.search.capacity.waiting import waiting_in
+from swarmproof.supervisor.search.capacity.window import BACKLOG, SHORTFALL, Breach, Window, name_of
+from swarmproof.supervisor.search.trial import Trial
+from swarmproof.supervisor.search.waiting import waiting_json
+
+#: A process that uses more of a core than this delays its own requests.
+GENERATOR_CPU_SHARE: Final = 0.88
+#: Unless they are queued for so many times its own lag: then they wait in the system. A busy generator with time to
+#: spare just reads fewer replies at once.
+QUEUED_LAGS: Final = 3
+#: Beyond this share of all cores, the generator and the services compete.
+MACHINE_CPU_SHARE: Final = 0.85
+#: The breaches that no waiting explains.
+_CORRECTNESS, _CRASH, _EXIT_CODE = "correctness", "a service crashed", "the locustfile's own"
+
+
+@dataclass
+class Step:
+    """`level` is a rate, or a number of users. Times are in seconds."""
+
+    level: float
+    users: int
+    purpose: str
+    trial: Trial
+    breaches: list[Breach] = field(default_factory=list)
+    #: Why the step shows nothing about the system, although it did not pass.
+    doubt: str = ""
+    #: How the generator was at its limit.
+    generator: str = ""
+    #: In the goal's unit: successful requests, or started tasks.
+    throughput_per_s: float = 0.0
+    requests_per_s: float = 0.0
+    #: The mean duration of a task, if the rate counts tasks.
+    task_s: float = 0.0
+    standard_error_per_s: float = 0.0
+    fail_ratio: float | None = None
+    p50_s: float | None = None
+    p99_s: float | None = None
+    #: The figure of the tightest limit on latency, or else p99.
+    latency_s: float | None = None
+    response_s: float = 0.0
+    service_s: float = 0.0
+    #: The part of `service_s` beyond that of the quickest step so far.
+    queued_s: float = 0.0
+    #: The mean of each service; 100 is one core.
+    cpu_percent: dict[str, float] = field(default_factory=dict)
+    #: The services that may have used more than that.
+    partly_measured: list[str] = field(default_factory=list)
+    shares_busy_cores: bool = False
+    estimate: float | None = None
+    ceiling: float = math.inf
+    growth: float = GROWTH
+    #: Whether a lower load is of no use: even its quickest reply broke a threshold, or its tasks sent nothing.
+    is_hopeless: bool = False
+    #: Whether a stall or the lateness of the generator could explain all its breaches.
+    has_stalled: bool = False
+    #: The most frequent error.
+    failure: str = ""
+    measured_s: float = 0.0
+    #: None if its outcome does not depend on the number of requests.
+    size: SampleSize | None = None
+    #: Where its requests waited, if it failed by its times, rate or failures, and its hops were recorded.
+    waiting: Waiting | None = None
+    #: Whether a feed had no row for some users, so that further ones would get none either.
+    lacks_rows: bool = False
+
+    @property
+    def passed(self) -> bool:
+        return not self.breaches and not self.doubt
+
+    @property
+    def outcome(self) -> str:
+        return "passed" if self.passed else "unknown" if self.doubt else "failed"
+
+    @property
+    def colour(self) -> str:
+        return {"passed": "valid", "failed": "invalid", "unknown": "unknown"}[self.outcome]
+
+    @property
+    def reason(self) -> str:
+        cause = f" ({self.failure})" if self.fail_ratio and self.failure else ""
+        return self.doubt or (self.breaches[0].text + cause if self.breaches else "")
+
+    @property
+    def published_reason(self) -> str:
+        """What a file for CI has in place of `reason`, which may quote a reply or a log."""
+        if self.doubt:
+            return f"inconclusive: the load generator {self.generator}" if self.generator else "inconclusive"
+        broken = ", ".join(dict.fromkeys(breach.limit for breach in self.breaches))
+        return f"broken: {broken}" if broken else ""
+
+    def to_json(self) -> dict[str, Any]:
+        times = {"p50_ms": self.p50_s, "p99_ms": self.p99_s, "latency_ms": self.latency_s}
+        return {
+            "run": self.trial.number,
+            "purpose": self.purpose,
+            "level": self.level,
+            "users": self.users,
+            "outcome": self.outcome,
+            "reason": self.reason,
+            "broken": list(dict.fromkeys(breach.limit for breach in self.breaches)),
+            "throughput_per_s": round(self.throughput_per_s, 2),
+            "requests_per_s": round(self.requests_per_s, 2),
+            "fail_ratio": self.fail_ratio,
+            **{name: None if time_s is None else round(time_s * 1000, 3) for name, time_s in times.items()},
+            "samples": self.size and self.size.present,
+            "samples_needed": self.size and self.size.needed,
+            "generator_saturated": bool(self.generator),
+            "waiting": None if self.doubt else waiting_json(self.waiting),
+        }
+
+
+def contents_of(trial: Trial) -> Contents:
+    return read_contents(RunDirectory(trial.directory))
+
+
+@reading_once()
+def read_step(step: Step, goal: Goal, skipped_s: float, earlier: Sequence[Step]) -> Step:
+    """Fill in what the run measured after its first `skipped_s`."""
+    if step.trial.result is None:
+        step.doubt = step.trial.error
+        return step
+    contents = contents_of(step.trial)
+    store = contents.with_warm_up or contents.latency
+    span = store.span()
+    start, end = math.ceil(span.begin_s + skipped_s), span.whole_seconds()[1]
+    window = Window(store, start, max(start, end), math.ceil(span.end_s) + 1)
+    limits = StepLimits(goal, window, contents)
+    _read_figures(step, goal, window, earlier)
+    _read_failure(step, goal, contents)
+    _read_services(step, contents, start)
+    counted = list(window.breaches(goal, step.level if goal.by_rate else None))
+    step.breaches = list(counted or limits.unproven())
+    unfit = (f"{limit}: {why.text}" for limit in goal.limits if (why := why_inapplicable(store, limit)))
+    step.doubt = next(unfit, step.doubt) or limits.why_undecided(step.breaches)
+    step.is_hopeless |= not step.breaches and bool(limits.empty)
+    _read_generator(step, contents, window, skipped_s)
+    _read_verdict(step, contents)
+    _read_feeds(step, goal, contents)
+    _read_delays(step, limits, counted)
+    if not step.doubt and (step.breaches == counted or _are_shares(step.breaches, goal)):
+        step.size = sample_size(window, goal, step.breaches)  # a crash or a wrong reply needs no further requests
+    step.estimate = _estimate(step, goal)
+    if step.outcome == "failed" and step.breaches[0].limit not in (_CORRECTNESS, _CRASH, _EXIT_CODE):
+        usual_p99_s = min((one.p99_s for one in earlier if one.passed and one.p99_s is not None), default=None)
+        step.waiting = waiting_in(contents, window, goal, usual_p99_s)
+    return step
+
+
+def _are_shares(breaches: Sequence[Breach], goal: Goal) -> bool:
+    """Whether all are of limits on failures. One request that hung is as little evidence as one that failed."""
+    ratios = {name_of(limit) for limit in (*goal.limits, goal.failure_limit) if limit.statistic.is_ratio}
+    return all(breach.limit in ratios for breach in breaches)
+
+
+def _read_figures(step: Step, goal: Goal, window: Window, earlier: Sequence[Step]) -> None:
+    span = window.store.span()
+    step.measured_s = max(1.0, span.end_s - window.start)
+    step.throughput_per_s, step.standard_error_per_s = window.throughput(goal.unit)
+    step.requests_per_s, step.task_s = window.throughput()[0], window.task_s()
+    step.fail_ratio, step.response_s, step.service_s = window.fail_ratio(), window.mean_s(RESPONSE), window.mean_s()
+    if (times := window.times()).total:
+        step.p50_s, step.p99_s = (time_us / 1e6 for time_us in times.percentiles_us((50, 99)))
+    step.latency_s = window.measure(goal.latency_limit) if goal.latency_limit else step.p99_s
+    step.queued_s = step.service_s - min((one.service_s for one in (*earlier, step) if one.service_s), default=0.0)
+    whole = replace(window, start=math.floor(span.begin_s))
+    quickest = ((one, whole.measure(replace(one, metric=MIN.name, window_s=None))) for one in goal.latency_limits)
+    step.is_hopeless = any(time_s is not None and not limit.holds(time_s) for limit, time_s in quickest)
+
+
+def _read_failure(step: Step, goal: Goal, contents: Contents) -> None:
+    expected = {*goal.tolerated, *(one.operation for one in goal.limits if one.statistic.counts_failures)}
+    failures = sorted(contents.failures, key=lambda one: one.operation in expected)
+    step.failure = next((f"{one.operation}: {one.text}" for one in failures), "")
+
+
+def _read_services(step: Step, contents: Contents, start_s: int) -> None:
+    services = ResourceReader(contents.run, start_s * 10**9).read(contents.latency.end_ns)
+    step.cpu_percent = {name: used.mean_cpu_percent for name, used in services.items() if used.points}
+    step.partly_measured = [name for name, used in services.items() if used.cpu_is_partial]
+
+
+def _read_delays(step: Step, limits: StepLimits, counted: Sequence[Breach]) -> None:
+    """Note whether the generator's delays can explain every breach. They explain only those that were `counted`."""
+    if not step.breaches or (step.doubt and not step.generator):
+        return
+    store = limits.window.store
+    has_stalled = bool(store.evidence.stalls.long(limits.window.start, store.span().end_s))
+    delays, how = (Delays.ALL, "stalled") if has_stalled else (Delays.LATENESS, "was late by that much")
+    excused = limits.excused(delays)
+    if all(breach in counted and breach.limit in excused for breach in step.breaches):
+        step.has_stalled = True
+        step.doubt = step.doubt or f"{step.breaches[0].text}, but the load generator {how}"
+
+
+def _read_verdict(step: Step, contents: Contents) -> None:
+    trial = step.trial
+    deaths = contents.info.unexpected_deaths
+    if trial.exit_code == EXIT_INVALID:
+        step.breaches.insert(0, Breach(_CORRECTNESS, f"INVALID: {trial.short_reason}"))
+    elif deaths and trial.exit_code in (EXIT_UNKNOWN, EXIT_HARNESS):  # otherwise a fault or a tolerance explains them
+        step.breaches.insert(0, Breach(_CRASH, deaths[0].partition("\n")[0].removesuffix(":")))
+    elif step.generator and step.breaches:
+        step.doubt = f"the load generator {step.generator}"
+    elif trial.exit_code == EXIT_HARNESS or (trial.exit_code == EXIT_UNKNOWN and not step.breaches):
+        step.doubt = f"{trial.headline}: {trial.reason}"  # overload, though, explains an unknown verdict
+    elif (dropped := contents.info.load.dropped) and not step.breaches:  # the verdict did not know the goal's limits
+        step.doubt = f"{dropped} arrivals were dropped in an outage; raise max_lateness in [load] above its length"
+    elif (chosen := contents.info.load.chosen_exit_code) and not step.breaches:
+        step.breaches.append(Breach(_EXIT_CODE, f"the locustfile set exit code {chosen}"))
+
+
+def _read_feeds(step: Step, goal: Goal, contents: Contents) -> None:
+    """A rate that lacks users builds a backlog in the generator, which is no limit of the system."""
+    feeds = empty_feeds(contents.info.load, contents.with_warm_up or contents.latency)
+    step.lacks_rows = bool(feeds)
+    if not feeds or step.passed:
+        return
+    of_system = (_CORRECTNESS, _CRASH, name_of(goal.failure_limit))
+    limit = goal.latency_limit
+    is_slow = step.queued_s > step.service_s / 2 or (limit is not None and not limit.holds(step.service_s))
+    is_backlog = goal.by_rate and not is_slow and not any(breach.limit in of_system for breach in step.breaches)
+    if is_backlog or (feeds.is_major and not step.breaches):
+        step.doubt = f"{feeds}; {feeds.remedy}, or lower --max-users"
+
+
+def _read_generator(step: Step, contents: Contents, window: Window, skipped_s: float) -> None:
+    info = contents.info
+    load, lag_s = info.load, info.load.hub_lag_p99_s
+    share = _cpu_share(contents, skipped_s)
+    seconds = set(range(window.start, window.end))
+    if not was_bottleneck(load):  # one brief stall can touch most seconds of a short step
+        seconds = {second for second in seconds if not window.store.evidence.stalls.long(second, second + 1)}
+    lagged = len(seconds.intersection(load.lagged_seconds))
+    if refused := load.refused_by_this_machine:
+        step.generator = f"ran out of {' and '.join(refused)}"
+    elif (throttled := load.generator_throttled_share or 0.0) > MAX_THROTTLED_SHARE:
+        step.generator = f"was stopped by its pod's CPU limit for {throttled:.0%} of the time"
+    elif share > GENERATOR_CPU_SHARE and (lag_s is None or step.queued_s < QUEUED_LAGS * lag_s):
+        step.generator = f"used {min(share, 1):.0%} of a core"
+    elif 2 * lagged > window.end - window.start and (lag_s or 0) > (step.latency_s or 0) / 4:
+        step.generator = f"was up to {(load.hub_lag_max_s or 0) * 1000:.0f} ms late"
+    if info.stored_plan.load.kubernetes:
+        return  # the workers use none of this machine's cores
+    cores = sum(step.cpu_percent.values()) / 100 + share * max(1, info.stored_plan.load.workers)
+    cpus = info.host.cpus if isinstance(info.host, Machine) else None
+    step.shares_busy_cores = bool(step.cpu_percent) and cores > MACHINE_CPU_SHARE * (cpus or math.inf)
+
+
+def _cpu_share(contents: Contents, skipped_s: float) -> float:
+    """Progress lines have the mean since the start, which the idle beginning lowers unless it was a warm-up."""
+    mean = contents.info.load.generator_cpu_share or 0.0
+    used = [(line["elapsed_s"], line["elapsed_s"] * line.get("generator_cpu_share", 0)) for line in contents.progress]
+    measured = [one for one in used if one[0] >= skipped_s - 0.6]
+    if len(measured) < 3 or contents.info.load.warm_up_end_ns:
+        return mean
+    (first_s, first_cpu_s), (last_s, last_cpu_s) = measured[0], measured[-1]
+    return float(max(mean, (last_cpu_s - first_cpu_s) / (last_s - first_s)))
+
+
+def _estimate(step: Step, goal: Goal) -> float | None:
+    """An overloaded system delivers about its capacity."""
+    if step.passed or not step.throughput_per_s:
+        return None
+    if goal.by_rate:
+        is_overloaded = any(one.limit in (BACKLOG, SHORTFALL, name_of(goal.failure_limit)) for one in step.breaches)
+        return min(step.throughput_per_s, step.level) if is_overloaded else None
+    limit = goal.latency_limit
+    if step.fail_ratio and any(one.limit == name_of(goal.failure_limit) for one in step.breaches):
+        return step.level * (1 - step.fail_ratio)
+    if limit is None or step.latency_s is None or step.p50_s is None or step.p50_s < limit.value / 2:
+        return None
+    # By Little's law, so many users wait for a reply. Without the excess, the wait would just meet the limit.
+    waiting = min(step.level, step.throughput_per_s * step.response_s)
+    return step.level - waiting * max(0.0, 1 - limit.value / step.latency_s)

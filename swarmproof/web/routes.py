@@ -1,0 +1,413 @@
+"""The live page's routes, under Locust's base path and behind its login.
+
+`swarmproof.load.web_guard` has checked the origin and host of each request before it gets here.
+"""
+
+import functools
+import io
+import logging
+import time
+from collections.abc import Callable
+from importlib import import_module, resources
+from typing import Any, Final
+
+from flask import Blueprint, Response, has_request_context, jsonify, request
+from gevent.lock import BoundedSemaphore
+from locust.env import Environment
+from locust.html import DEFAULT_BUILD_PATH
+from locust.runners import Runner
+from locust.util.timespan import parse_timespan
+
+from swarmproof.core.yielding import give_way
+from swarmproof.load.control.environment_state import COMMANDER
+from swarmproof.load.locust_adapter.default_options import reuse_form_options
+from swarmproof.load.locust_adapter.environment.parts import app_of, runner_of, web_ui_of
+from swarmproof.load.locust_adapter.html_report import compile_report_once, extend_html_report
+from swarmproof.load.locust_adapter.listeners import prepend_listener
+from swarmproof.load.locust_adapter.output import edit_template_arguments, errors_cleaned_first
+from swarmproof.load.locust_adapter.web.application import wrap_view
+from swarmproof.load.own_options import is_planned
+from swarmproof.load.web_guard.login import is_let_in
+from swarmproof.records.examples.logs import read_example_logs
+from swarmproof.records.marks import MarkError, mark_now
+from swarmproof.records.periods import parse_duration_s
+from swarmproof.records.plain_text import write_csv
+from swarmproof.records.run import old_texts
+from swarmproof.records.run.reach import FaultReach
+from swarmproof.records.run.run_info import RunInfo
+from swarmproof.records.run_directory import REPORT_HTML
+from swarmproof.report.pages.locust_sections import locust_sections, tables_html
+from swarmproof.report.pages.page import TEMPLATES, render
+from swarmproof.report.topics.examples import examples_view, within_reach
+from swarmproof.report.topics.services import fault_logs
+from swarmproof.targets.runtime.control import ControlError
+from swarmproof.web.form_fields import describe_form, form_actions
+from swarmproof.web.form_values import StartForm
+from swarmproof.web.live_run import Live
+from swarmproof.web.live_verdict import NO_RUN, standing
+from swarmproof.web.monitoring.page_work import in_slices
+from swarmproof.web.panels import PANELS, chart_faults, verdict_panel
+from swarmproof.web.start_form import SwarmGate
+from swarmproof.web.tabs import COLUMNS, PERCENTILES, TABLES, TABS, extended_stats, percentile_rows
+from swarmproof.web.view import view
+
+logger = logging.getLogger("swarmproof.fleet")
+
+#: No page of another site can set it without a preflight, and preflights do not carry our origin.
+OWN_HEADER: Final = "X-Swarmproof"
+
+ASSETS: Final = {
+    "page.css": "text/css",
+    "page.locust.css": "text/css",
+    "page.js": "text/javascript",
+    "page.actions.js": "text/javascript",
+    "page.charts.js": "text/javascript",
+    "page.dom.js": "text/javascript",
+    "page.elements.js": "text/javascript",
+    "page.examples.js": "text/javascript",
+    "page.form.js": "text/javascript",
+    "page.hops.js": "text/javascript",
+    "page.link.js": "text/javascript",
+    "page.services.js": "text/javascript",
+    "page.tabs.js": "text/javascript",
+}
+#: These are among the report's templates, since the reports have them too.
+_REPORT_ASSETS: Final = {"hops.css": "text/css", "locust_tables.css": "text/css", "locust_tables.js": "text/javascript"}
+
+#: What the form offers; everything else of the catalogue is for `swarmproof fault`.
+KINDS: Final = ("kill", "pause", "partition", "rolling-restart", "signal", "term", "kill-child", "link", "disconnect")
+MAX_TARGET_CHARS: Final = 100
+
+#: Nothing from elsewhere, and no inline script: what a server answered may stand in the page as text only.
+_POLICY: Final = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'self'"
+)
+
+#: Added to Locust's page. The scripts are not deferred, so that they run before Locust's.
+_BAR: Final = (
+    '<link rel="stylesheet" href="./swarmproof/asset/page.locust.css">'
+    '<div id="swarmproof-bar"><a href="./swarmproof" id="swarmproof-link">Live page</a><span></span></div>'
+    '<script src="./swarmproof/asset/page.link.js"></script>'
+)
+#: A custom UI keeps its form and its tabs.
+_FORM_AND_TABS: Final = (
+    '<link rel="stylesheet" href="./swarmproof/asset/locust_tables.css">'
+    '<script src="./swarmproof/asset/locust_tables.js"></script>'
+    '<script src="./swarmproof/asset/page.dom.js"></script>'
+    '<script src="./swarmproof/asset/page.tabs.js"></script>'
+    '<script src="./swarmproof/asset/page.form.js"></script>'
+)
+
+_STATISTICS: Final = "locust.request_stats"
+#: Locust's views that can be interrupted, because they pass over copies of its tables.
+_REPORTS: Final = ("locust.stats_report", "locust.request_stats_csv", "locust.failures_stats_csv")
+
+#: Two people who press at once: the second is told what the first did.
+_one_at_a_time = BoundedSemaphore()
+
+
+class BadRequest(Exception):
+    """What was asked cannot be done; one sentence, and the HTTP status."""
+
+    def __init__(self, sentence: str, status: int = 400) -> None:
+        super().__init__(sentence)
+        self.status = status
+
+
+def attach(environment: Environment, live: Live) -> None:
+    """Add everything to the web UI of `environment`."""
+    web_ui = web_ui_of(environment)
+    options = environment.parsed_options
+    base = (getattr(options, "web_base_path", "") or "").rstrip("/")
+    web_ui.template_args |= {
+        "extended_tabs": TABS,
+        "extended_tables": TABLES,
+        "extended_csv_files": [
+            {"href": "./swarmproof/percentiles.csv", "title": "Download percentiles CSV (microseconds, whole test)"},
+            {"href": "./swarmproof/report", "title": "Open the run report"},
+        ],
+    }
+    app_of(web_ui).register_blueprint(_blueprint(environment, live, base))
+
+    _prepare_for_load(app_of(web_ui), runner_of(environment))
+    reuse_form_options(lambda: live.is_starting or live.is_loading)
+    edit_template_arguments(web_ui, lambda shown: shown.update(state=live.page_state))
+    SwarmGate(environment, live, StartForm(web_ui)).install()
+
+    if is_planned(options):  # imported at the first press of a fault button, they would stall the load like an outage
+        import_module("swarmproof.faults.catalogue").CATALOGUE.usable()
+
+    def report_sections(theme: str) -> str:
+        if not has_request_context():  # `--html` is written as Locust exits
+            return COMMANDER.require(environment).html_sections(theme)
+        return locust_sections(live.store.measured(), live.run, theme, verdict_panel(live))
+
+    extend_html_report(report_sections)
+
+    def note_stop_button(**_: Any) -> None:
+        if has_request_context():  # the run time and thresholds stop a test from greenlets of their own
+            COMMANDER.require(environment).stopped_by_hand = True
+
+    prepend_listener(environment.events.test_stopping, note_stop_button)  # before the extension looks for the cause
+
+    @app_of(web_ui).after_request
+    def extend(response: Response) -> Response:
+        if request.endpoint not in (_STATISTICS, "locust.index") or not is_let_in(web_ui):
+            return response  # a script's own refusal may be JSON or a page too
+        if request.endpoint == _STATISTICS and response.is_json:
+            return _with_tabs(response, live)
+        if request.endpoint == "locust.index" and response.status_code == 200:
+            scripts = _FORM_AND_TABS if app_of(web_ui).template_folder == DEFAULT_BUILD_PATH else ""
+            response.set_data(response.get_data(as_text=True).replace("</body>", f"{_BAR}{scripts}</body>"))
+            return _fresh(response)  # the browser's Back button would show an earlier state
+        return response
+
+
+def _prepare_for_load(app: Any, runner: Runner) -> None:
+    """Do now what the first requests would do, and let our parts of Locust's reports run in slices."""
+    form_actions()
+    for name in ("locust.html", "locust_tables.html", *_REPORT_ASSETS):
+        TEMPLATES.get_template(name)
+    compile_report_once()
+    app.json.compact = True  # Locust's debug mode would indent, for which Python has no fast encoder
+    wrap_view(app, _STATISTICS, errors_cleaned_first(runner))
+    for endpoint in (*_REPORTS, _STATISTICS):
+        wrap_view(app, endpoint, in_slices())
+
+
+@in_slices()
+def _with_tabs(statistics: Response, live: Live) -> Response:
+    """Return a new reply, since Locust caches its own. The state is read last, when nothing can outdate it."""
+    tabs = extended_stats(live)
+    figures = statistics.get_json()
+    give_way()
+    return jsonify(figures | {"extended_stats": tabs, "state": live.page_state})
+
+
+def _blueprint(environment: Environment, live: Live, base: str) -> Blueprint:
+    blueprint = Blueprint("swarmproof", __name__, url_prefix=base or None)
+
+    def route(path: str, method: str = "GET") -> Callable[[Callable[..., Response]], None]:
+        def add(handler: Callable[..., Response]) -> None:
+            respond = functools.partial(_respond, in_slices()(handler) if method == "GET" else handler)
+            guarded = web_ui_of(environment).auth_required_if_enabled(respond)
+            blueprint.add_url_rule(path, handler.__name__, guarded, methods=[method], provide_automatic_options=False)
+
+        return add
+
+    @route("/swarmproof")
+    def page() -> Response:
+        return _asset("page.html", "text/html")
+
+    @route("/swarmproof/asset/<name>")
+    def asset(name: str) -> Response:
+        if name in _REPORT_ASSETS:
+            return _fresh(Response(render(name), mimetype=_REPORT_ASSETS[name]))
+        if name not in ASSETS:
+            raise BadRequest("there is no such file", 404)
+        return _asset(name, ASSETS[name])
+
+    @route("/swarmproof/live")
+    def live_data() -> Response:
+        before = _stage(live)
+        shown = view(live, time.monotonic_ns())
+        if _stage(live) != before:  # the test went on between the slices
+            shown = view(live, time.monotonic_ns())
+        return _fresh(jsonify(shown))
+
+    @route("/swarmproof/form")
+    def form() -> Response:
+        return _fresh(jsonify(describe_form(environment)))
+
+    @route("/swarmproof/planned-faults")
+    def planned_faults() -> Response:
+        text = request.args.get("run_time", "")
+        try:
+            run_time_s = parse_timespan(text) if text else None
+        except ValueError:  # the user is still typing, and a start would be refused
+            return _fresh(jsonify({"faults": None}))
+        return _fresh(jsonify({"faults": live.planned_faults(run_time_s)}))
+
+    @route("/swarmproof/tabs/<key>")
+    def tab(key: str) -> Response:
+        if key not in PANELS:
+            raise BadRequest("there is no such tab", 404)
+        return _fresh(jsonify({"html": tables_html(PANELS[key](live))}))
+
+    @route("/swarmproof/chart-faults")
+    def faults_of_charts() -> Response:
+        return _fresh(jsonify(chart_faults(live)))
+
+    @route("/swarmproof/examples")
+    def examples() -> Response:
+        if live.run is None:
+            raise BadRequest("no test has started", 404)
+        reach = FaultReach(RunInfo.from_json(live.facts()), live.store)
+        shown = within_reach(live.examples(), read_example_logs(live.run), reach, live.faults())
+        return _fresh(jsonify(examples_view(live.run, *shown, live.start_ns)))
+
+    @route("/swarmproof/report/hops")
+    def hops() -> Response:
+        return _fresh(jsonify(live.hop_map()))
+
+    @route("/swarmproof/logs/<int:fault_id>")
+    def logs(fault_id: int) -> Response:
+        fault = next((fault for fault in live.faults() if fault.id == fault_id), None)
+        if fault is None or live.run is None:
+            raise BadRequest("this test has no such fault", 404)
+        try:
+            return _fresh(jsonify({"logs": fault_logs(live.run, fault, live.start_ns)}))
+        except ValueError as error:
+            raise BadRequest(str(error), 500) from error
+
+    @route("/swarmproof/standing")
+    def standing_data() -> Response:
+        now = standing(live)
+        verdict = "" if now.verdict == NO_RUN else now.verdict
+        state = {"reason": live.phase() or now.summary, "is_loading": live.is_loading}
+        return _fresh(jsonify({"verdict": verdict, "final": now.is_final, "class": now.colour, **state}))
+
+    @route("/swarmproof/report")
+    def report() -> Response:
+        path = live.run.file(REPORT_HTML) if live.run else None
+        if path is None or not path.exists():
+            raise BadRequest("there is no report yet: it is written after the run has been checked", 404)
+        # As a file it needs no icon; from a server a browser would ask for one that is not there.
+        page = path.read_bytes().replace(b"<head>", b'<head><link rel="icon" href="data:,">', 1)
+        return _fresh(Response(page, mimetype="text/html"))
+
+    @route("/swarmproof/percentiles.csv")
+    def percentiles() -> Response:
+        text = io.StringIO()
+        columns = COLUMNS[PERCENTILES]
+        write_csv(text, ([row.get(key) for key in columns] for row in (columns, *percentile_rows(live))))
+        response = Response(text.getvalue(), mimetype="text/csv")
+        response.headers["Content-Disposition"] = "attachment; filename=percentiles.csv"
+        return _fresh(response)
+
+    @route("/swarmproof/act", "POST")
+    def act() -> Response:
+        if OWN_HEADER not in request.headers:
+            raise BadRequest(f"only the live page may send this request (the header {OWN_HEADER} is missing)", 403)
+        body = request.get_json(silent=True)
+        if not isinstance(body, dict):
+            raise BadRequest("the request is not a JSON object")
+        return _fresh(jsonify({"said": carry_out(live, body)}))
+
+    return blueprint
+
+
+def _stage(live: Live) -> object:
+    return live.run, live.is_loading, live.is_judging, bool(live.verdict())
+
+
+def _respond(handler: Callable[..., Response], **arguments: str) -> Response:
+    """Turn errors into responses before Locust's login guard, which would show them as its own, can catch them."""
+    try:
+        return handler(**arguments)
+    except BadRequest as error:
+        return _error_response(str(error), error.status)
+    except ControlError as error:
+        return _error_response(str(error), 409)
+    except Exception as error:
+        logger.exception("internal error in the page /swarmproof")
+        return _error_response(f"internal error ({type(error).__name__}); see the log", 500)
+
+
+def carry_out(live: Live, body: dict[str, Any]) -> str:
+    """One action of a person; what came of it, as a sentence. Errors: BadRequest, ControlError."""
+    if body.get("action") == "heal":
+        healed = live.command({"command": "heal"}).get("healed")
+        return f"healed: {', '.join(map(str, healed))}" if healed else "there was nothing to heal"
+    if body.get("action") == "mark":
+        return _mark(live, body.get("name"), body.get("for"))
+    kind, target, heal_after = body.get("action"), body.get("target"), body.get("heal_after")
+    if kind not in KINDS:
+        raise BadRequest(
+            f"unknown action {str(kind)[:MAX_TARGET_CHARS]!r}; choose from {', '.join((*KINDS, 'heal', 'mark'))}"
+        )
+    if not live.is_loading:
+        raise BadRequest("no test is running: start one to inject faults", 409)
+    if not isinstance(target, str) or not target.strip() or len(target) > MAX_TARGET_CHARS or "@" in target:
+        raise BadRequest("name a target: leader, follower, a node, or a server by its name")
+    options = body.get("options", "")
+    if not isinstance(options, str) or len(options) > MAX_TARGET_CHARS or "@" in options:
+        raise BadRequest("write the options like signal=HUP, or latency=300ms from=app")
+    if heal_after is not None:
+        try:
+            parse_duration_s(str(heal_after))
+        except ValueError as error:
+            raise BadRequest(str(error)) from error
+    with _one_at_a_time:
+        _refuse_if_in_vain(live, kind, target, options)
+        target = f"{target} {options}".strip()
+        reply = live.command({"command": "fault", "kind": kind, "target": target, "heal_after": heal_after})
+    if not reply.get("took_effect"):
+        raise BadRequest(f"{kind} {target} did not take effect: {reply.get('problem') or reply.get('observed')}", 409)
+    return f"{kind} {reply.get('chosen')}: {reply.get('observed')}"
+
+
+def _mark(live: Live, name: object, length: object) -> str:
+    """Record somebody else's fault. Errors: BadRequest."""
+    if live.run is None or not live.is_loading:
+        raise BadRequest("no test is running: start one to mark a fault", 409)
+    try:
+        for_s = 0.0 if length in (None, "") else parse_duration_s(str(length))
+        with _one_at_a_time:
+            mark = mark_now(live.run, name if isinstance(name, str) else "", for_s)
+    except (ValueError, MarkError) as error:
+        raise BadRequest(str(error)) from error
+    return f'marked "{mark.target}" at {mark.elapsed_s:.1f} s'
+
+
+def _refuse_if_in_vain(live: Live, kind: str, target: str, options: str) -> None:
+    """A fault that was asked for and cannot be done would make the verdict unknown. Errors: BadRequest."""
+    status = live.status(fresh=True)
+    if status.reply is None:
+        return
+    # Not at the top: without a supervisor, these pages also work on systems that cannot import its modules.
+    from swarmproof.faults.catalogue import CATALOGUE
+    from swarmproof.faults.selection import CLUSTER_SELECTORS, normal_target, split_target
+
+    is_between_nodes = kind == "partition" and "from" not in f"{target} {options}".replace("=", " ").split()
+    is_external = any(row.get("name") == target.strip() and row.get("kind") == "external" for row in status.nodes)
+    if is_between_nodes and not (is_external or status.reply.get("links")):
+        raise BadRequest(
+            "a partition requires proxies between the nodes: set `links = true` in the plan's [[target]]", 409
+        )
+    selector, cluster = split_target(target)
+    nodes = {row.get("name") for row in status.nodes if row.get("cluster") and cluster in (None, row["cluster"])}
+    for fault in status.active:
+        known = CATALOGUE.get(str(fault.get("kind")))
+        victims = fault.get("chosen_names") or old_texts.chosen_names(str(fault.get("chosen")))
+        # A cluster's roles may be out of date while one of its nodes is unresponsive.
+        in_doubt = selector in CLUSTER_SELECTORS and not nodes.isdisjoint(victims)
+        if known is not None and known.silences and (in_doubt or normal_target(target) in victims):
+            raise BadRequest(
+                f"{kind} {target} did not take effect: {fault['kind']} {fault['chosen']} is still active; "
+                "wait until it is healed, or heal it",
+                409,
+            )
+
+
+def _asset(name: str, kind: str) -> Response:
+    response = Response(resources.files("swarmproof.web").joinpath(name).read_bytes(), mimetype=kind)
+    response.headers["Content-Security-Policy"] = _POLICY
+    return _fresh(response)
+
+
+def _error_response(text: str, status: int) -> Response:
+    """A refusal: for the page as JSON, for a person who typed the address as a line of text."""
+    if request.path.endswith(("/live", "/act")):
+        response = jsonify({"error": text})
+    else:
+        response = Response(text + "\n", mimetype="text/plain")
+    response.status_code = status
+    return _fresh(response)
+
+
+def _fresh(response: Response) -> Response:
+    response.headers["Cache-Control"] = "no-store"
+    response.headers["X-Content-Type-Options"] = "nosniff"
+    return response
